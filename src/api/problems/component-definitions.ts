@@ -145,7 +145,7 @@ export const componentProblemDefinitions = {
   },
   CredentialRotationIncomplete: {
     severity: "warning",
-    what: "The cluster's credentials are being replaced. Meanwhile, old credentials may be restricted, backups wait, and no node can join.",
+    what: "The cluster's credentials are not replaced yet. While that is in progress, old credentials may be restricted, backups wait, and no node can join.",
     remedy: 'If "agent rotate-credentials" is no longer running, run it again on a server.',
   },
   AccessConfigInvalid: {

@@ -3,6 +3,7 @@ import type { Client } from "#api/client/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import type { NodeFingerprint, RotationCoordinator } from "#cluster/credential-rotation/index.ts";
 import { clusterPaths } from "#store/cluster/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 
 export interface RotationAdministration {
   readonly coordinator: RotationCoordinator;
@@ -25,6 +26,13 @@ function rotationOf({ rotation }: Node): RotationAdministration {
 
 const coordinatorOf = (node: Node): RotationCoordinator => rotationOf(node).coordinator;
 
+function explainStoreError(error: unknown): never {
+  if (!(error instanceof StorageError)) throw error;
+  throw new Error(
+    `the store is unavailable (${error.message}). If too many servers are gone for good, stop this one and run "agent recover" first`,
+  );
+}
+
 export const rotationMethods = {
   async surveyForRotation(node: Node) {
     const { client, snapshotLocation, encryptionConfigFile } = rotationOf(node);
@@ -34,7 +42,7 @@ export const rotationMethods = {
   async removeMember(node: Node, { name }: { readonly name: string }) {
     await rotationOf(node).client.raw(`${clusterPaths.members}/${encodeURIComponent(name)}`, { method: "DELETE" });
   },
-  rotationProgress: async (node: Node) => coordinatorOf(node).progress(),
+  rotationProgress: async (node: Node) => coordinatorOf(node).progress().catch(explainStoreError),
   startRotation: async (node: Node) => coordinatorOf(node).start(),
   approveRotation: async (node: Node, of: { readonly id: string; readonly fingerprints: readonly NodeFingerprint[] }) =>
     coordinatorOf(node).approve(of.id, of.fingerprints),

@@ -18,7 +18,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import { readKeys } from "../config/data-directory/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
-import { type RotationAdministration, rotationMethods } from "./credential-rotation.ts";
+import type { RotationAdministration, rotationMethods } from "./credential-rotation.ts";
 import { startKeyRotation } from "./encryption.ts";
 
 export interface AdministeredNode {
@@ -110,8 +110,6 @@ export const adminMethods = {
   importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
     encryptionOf(node).import(readKeys(path)),
 
-  ...rotationMethods,
-
   /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
   async stopPods({ stopPods }: AdministeredNode) {
     if (stopPods === undefined) throw new Error(stillStarting);
@@ -169,7 +167,7 @@ export const adminMethods = {
     imagesOf(node).remove(reference),
 };
 
-export type AdminMethods = typeof adminMethods;
+export type AdminMethods = typeof adminMethods & typeof rotationMethods;
 
 const serversMax = 100;
 

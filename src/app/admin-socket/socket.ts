@@ -4,6 +4,7 @@
  */
 import { chmodSync, rmSync } from "node:fs";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
+import { rotationMethods } from "./credential-rotation.ts";
 import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
 import { type AdministeredNode, adminMethods, stillStarting } from "./methods.ts";
 
@@ -42,7 +43,10 @@ const handlerOf =
 
 const route = createRouter(
   Object.fromEntries(
-    Object.entries(adminMethods).map(([name, method]) => [`POST /${name}`, handlerOf(method as Method)]),
+    Object.entries({ ...adminMethods, ...rotationMethods }).map(([name, method]) => [
+      `POST /${name}`,
+      handlerOf(method as Method),
+    ]),
   ),
   () => new Response("the agent does not support this request; it may be running a different version", { status: 404 }),
 );

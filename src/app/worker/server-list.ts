@@ -66,9 +66,9 @@ export const serverList = defineHostComponent({
       else use(offered);
       return answer;
     };
-    const { log } = world;
+    const { clock, log } = world;
     const kubelet = createKubeletRenewal(config, subprocesses);
-    const worker = { log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
+    const worker = { clock, log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
     let following: Promise<void> | undefined;
     const follower = new ServerListFollower({
       world,

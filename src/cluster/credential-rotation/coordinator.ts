@@ -11,6 +11,7 @@ import {
   exposureRange,
   readCaRecords,
   readCredentialRotation,
+  readExposures,
   rotationKey,
   rotationRange,
   type RotationStep,
@@ -26,6 +27,8 @@ export interface NodeFingerprint {
 
 export interface RotationProgress extends CredentialRotation, Omit<PhasePlan, "next"> {
   readonly fingerprints: readonly NodeFingerprint[];
+  /** After the approval: a server was removed, or a snapshot restored, that has the new keys. */
+  readonly isExposed: boolean;
   /** The current step of `ca`, while it is being replaced. */
   readonly step: RotationStep | undefined;
 }
@@ -56,6 +59,7 @@ export class RotationCoordinator {
       waitingFor,
       contested,
       fingerprints: fingerprintsOf(facts),
+      isExposed: (await readExposures(storage)).length > 0,
       step: facts.replacements.find(({ authority }) => authority === "ca")?.step,
     };
   }

@@ -7,7 +7,9 @@ import {
   type NodeRecord,
   readCredentialRotation,
   readExposures,
+  recordExposure,
   rotationKey,
+  rotationRange,
   tokenPrefix,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
@@ -28,11 +30,19 @@ const joinRevocations: readonly Op[] = [
   { type: "delete", key: "/kubun/former-members/", rangeEnd: "/kubun/former-members0" },
 ];
 
+/** A rotation that nobody approves must not block backups, joins and kubelets forever. */
+const approvalMsMax = 15 * 60_000;
+
 /** Moves the rotation in progress to its next phase, if the current one is complete. */
 export async function advanceCredentialRotation(options: LeaderTaskOptions): Promise<void> {
   const { world, storage, leaderKey, client } = options;
   const rotation = await readCredentialRotation(storage, true);
   if (rotation === undefined) return;
+  if (rotation.phase === "nodeKeys" && Math.abs(world.clock.now() - rotation.startedMs) > approvalMsMax) {
+    const success = [{ type: "delete", ...rotationRange }, recordExposure({ type: "abandonedRotation" })] as const;
+    await txnAsLeader(storage, { compare: [isUnchanged(rotationKey, rotation)], success, failure: [] }, leaderKey);
+    return;
+  }
   const facts = await readFacts(storage, rotation, world.clock.now());
   const { next } = planPhase(facts);
   if (next === undefined) return;
@@ -70,6 +80,11 @@ export async function findCredentialProblems(storage: Storage, failure?: string)
   const servers: string[] = [];
   for (const exposure of await readExposures(storage)) {
     if (exposure.type === "removedServer") servers.push(exposure.node);
+    else if (exposure.type === "abandonedRotation")
+      problems.push({
+        code: "CredentialRotationIncomplete",
+        detail: 'nobody approved it, so nothing was replaced or is restricted; to accept that, pass "--dismiss"',
+      });
     else problems.push({ code: "AccessRestored", detail: `the restored data is from ${exposure.time}` });
   }
   if (servers.length > 0) problems.push({ code: "RemovedServerHasKeys", detail: `removed: ${servers.join(", ")}` });

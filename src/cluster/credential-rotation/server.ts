@@ -1,5 +1,5 @@
 /** A server's part of a credential rotation. */
-import type { Logger } from "#lib/base/index.ts";
+import type { Clock, Logger } from "#lib/base/index.ts";
 import { createKey, type PkiDirectory, publicKeyOf } from "#lib/pki/index.ts";
 import {
   type CredentialRotation,
@@ -11,10 +11,12 @@ import {
   type RotationReport,
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
+import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
 import type { KubeletRenewal } from "./kubelet-renewal.ts";
 import { fingerprintOfKeys, readRotationNotice, replaceReport } from "./state.ts";
 
 export interface RotatingServer {
+  readonly clock: Clock;
   readonly log: Logger;
   readonly nodeName: string;
   readonly folder: PkiDirectory;
@@ -27,9 +29,11 @@ export interface RotatingServer {
 export async function followAsServer(server: RotatingServer): Promise<"busy" | "idle"> {
   const { storage, kubelet } = server;
   const notice = await readRotationNotice(storage);
+  await updateKubeletQuarantine(server, notice);
   const unrefreshedPods = await kubelet.follow(notice);
   const rotation = notice.rotation && (await readCredentialRotation(storage));
-  if (rotation !== undefined) await report(server, rotation, unrefreshedPods);
+  // If the replica was behind, the kubelet may not be quarantined for this rotation yet.
+  if (rotation !== undefined && rotation.id === notice.rotation?.id) await report(server, rotation, unrefreshedPods);
   return rotation === undefined && kubelet.hasTokensOf(notice) ? "idle" : "busy";
 }
 

@@ -3,6 +3,7 @@ import { readCertificateList } from "#cluster/certificates/index.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { describeCertificate, sha256Hex } from "#lib/pki/index.ts";
 import {
+  type CaRecord,
   type CredentialRotation,
   encodeRecord,
   readCaRecords,
@@ -28,9 +29,12 @@ export async function readFacts(storage: Storage, rotation: CredentialRotation, 
 /** Reads the local replica. */
 export async function readRotationNotice(storage: Storage): Promise<RotationNotice> {
   const rotation = await readCredentialRotation(storage, true);
-  const tokenKey = (await readCaRecords(storage, true)).find(({ name }) => name === "service-account");
+  const records = await readCaRecords(storage, true);
+  const tokenKey = records.find(({ name }) => name === "service-account");
+  const ofKubelets = records.filter(({ name }) => name === "ca" || name === "kubelet-client-ca");
+  const newCas = rotation?.phase === "nodeKeys" ? "" : ofKubelets.map(newestOf).join("");
   return {
-    ...(rotation && { rotation: { id: rotation.id, phase: rotation.phase } }),
+    ...(rotation && { rotation: { id: rotation.id, phase: rotation.phase, newCas } }),
     ...(tokenKey && tokenKey.replacement?.step !== "trust" && { tokenKeyId: tokenKey.newest }),
   };
 }
@@ -40,12 +44,14 @@ export async function readReplacementKeys(storage: Storage) {
   const rotation = await readCredentialRotation(storage, true);
   if (rotation === undefined || rotation.phase === "nodeKeys" || rotation.phase === "secrets") return undefined;
   const records = new Map((await readCaRecords(storage, true)).map((record) => [record.name, record]));
-  const ca = records.get("ca")!.successions.at(-1)!.after;
+  const ca = newestOf(records.get("ca")!);
   return {
     hasSigned: (certificate: string) => describeCertificate(certificate, ca).issuer !== "",
     tokenKeyId: records.get("service-account")!.newest,
   };
 }
+
+const newestOf = ({ successions }: CaRecord): string => successions.at(-1)!.after;
 
 /** Holds if the key has this record, or does not exist if `record` is undefined. */
 export const isUnchanged = (key: string, record: object | undefined): Compare =>

@@ -1,15 +1,17 @@
 /** A worker's part of a credential rotation. */
 import type { Client } from "#api/client/index.ts";
 import { nextWorkerKeys } from "#cluster/certificates/index.ts";
-import type { Logger } from "#lib/base/index.ts";
+import type { Clock, Logger } from "#lib/base/index.ts";
 import { keyProof, type PkiDirectory } from "#lib/pki/index.ts";
 import { clusterPaths, type RotationNotice } from "#store/cluster/index.ts";
+import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
 import type { KubeletRenewal } from "./kubelet-renewal.ts";
 import { newKeysOf } from "./plan.ts";
 import { fingerprintOfKeys } from "./state.ts";
 import { reportText, type WorkerReport } from "./worker-keys.ts";
 
 export interface RotatingWorker {
+  readonly clock: Clock;
   readonly log: Logger;
   readonly nodeName: string;
   readonly folder: PkiDirectory;
@@ -21,6 +23,7 @@ export interface RotatingWorker {
 /** Does what the notice asks, and reports it. Called with each server list. */
 export async function followAsWorker(worker: RotatingWorker, notice: RotationNotice): Promise<void> {
   const { log, nodeName, folder, client, kubelet } = worker;
+  await updateKubeletQuarantine(worker, notice);
   const unrefreshedPods = await kubelet.follow(notice);
   if (notice.rotation === undefined) return;
   const { id: rotationId, phase } = notice.rotation;

@@ -84,7 +84,7 @@ const problemTexts: ProblemTexts = {
       '서버에서 "agent rotate-credentials"를 실행하세요. 디스크를 지웠거나 안전하게 보관 중이라면 "agent rotate-credentials --dismiss"를 실행하세요.',
   },
   CredentialRotationIncomplete: {
-    what: "클러스터의 자격 증명을 교체하는 중입니다. 그동안 이전 자격 증명이 제한될 수 있고, 백업은 대기하며, 노드가 합류할 수 없습니다.",
+    what: "클러스터의 자격 증명 교체가 끝나지 않았습니다. 교체하는 동안 이전 자격 증명이 제한될 수 있고, 백업은 대기하며, 노드가 합류할 수 없습니다.",
     remedy: '"agent rotate-credentials"가 실행 중이 아니라면 서버에서 다시 실행하세요.',
   },
   AccessConfigInvalid: {

@@ -201,6 +201,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
       revocations: options.revocations,
+      isQuarantined: options.isQuarantined,
       offerServers: options.offerServers,
       configuration: () => configurationOf({ ...options, podPidsLimit: hostInfo.podPidsLimit }),
     }),

@@ -14,6 +14,7 @@ import type { HeartbeatInstance } from "./node/node-heartbeats.ts";
 import type { NodeFacts } from "./node/node-status.ts";
 import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
 import type { ReachPeer } from "./storage/storage-host.ts";
+import type { IsQuarantined } from "./server/access/gate.ts";
 
 export interface KubeletOptions {
   readonly world: World;
@@ -22,6 +23,7 @@ export interface KubeletOptions {
   readonly offlineCache?: OfflineCache | undefined;
   /** If omitted, only the API server knows which user certificates were revoked. */
   readonly revocations?: RevocationList;
+  readonly isQuarantined?: IsQuarantined;
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly nodeName: string;

@@ -36,7 +36,13 @@ export type CredentialRotation = Infer<typeof credentialRotationSchema>;
 
 /** What nodes must know to follow a rotation. */
 export const rotationNoticeSchema = v.object({
-  rotation: v.optional(v.pick(credentialRotationSchema, ["id", "phase"])),
+  rotation: v.optional(
+    v.object({
+      ...v.pick(credentialRotationSchema, ["id", "phase"]).entries,
+      /** The new CAs of the kubelet's clients, in PEM. Empty until the approval. */
+      newCas: v.string(),
+    }),
+  ),
   /** The `kid` that projected tokens should have. Absent until a replacement key signs. */
   tokenKeyId: v.optional(v.string()),
 });

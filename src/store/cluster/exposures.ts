@@ -9,18 +9,23 @@ const exposureSchema = v.variant("type", [
   v.object({ type: v.literal("removedServer"), node: v.string() }),
   /** The cluster was restored, and cannot know which access was revoked after `time` (RFC 3339). */
   v.object({ type: v.literal("restore"), time: v.string() }),
+  /** An administrator started a credential rotation, but never approved it. */
+  v.object({ type: v.literal("abandonedRotation") }),
 ]);
 export type Exposure = Infer<typeof exposureSchema>;
 
 export const exposureRange = { key: "/kubun/exposures/", rangeEnd: "/kubun/exposures0" } as const;
 
 export const exposureKey = (exposure: Exposure): string =>
-  exposureRange.key + (exposure.type === "restore" ? "restore" : `servers/${exposure.node}`);
+  exposureRange.key + (exposure.type === "removedServer" ? `servers/${exposure.node}` : exposure.type);
 
-export function recordRemovedServer(node: string): Op {
-  const exposure: Exposure = { type: "removedServer", node };
-  return { type: "put", key: exposureKey(exposure), value: encodeRecord(exposure) };
-}
+export const recordExposure = (exposure: Exposure): Op => ({
+  type: "put",
+  key: exposureKey(exposure),
+  value: encodeRecord(exposure),
+});
+
+export const recordRemovedServer = (node: string): Op => recordExposure({ type: "removedServer", node });
 
 /** Reads the local replica. */
 export async function readExposures(storage: Storage): Promise<readonly Exposure[]> {

@@ -115,4 +115,4 @@ export {
   rotationReportKey,
   rotationReportSchema,
 } from "./credential-rotation.ts";
-export { exposureRange, readExposures, recordRemovedServer } from "./exposures.ts";
+export { exposureRange, readExposures, recordExposure, recordRemovedServer } from "./exposures.ts";

@@ -130,7 +130,7 @@ describe.skipIf(cannotRun(skipReason))("a thief", () => {
     segment = new Segment(4);
     outside = testFolder();
     for (const { name, inside } of segment.machines) {
-      const flags = ["--node-name", name, "--node-lease-duration-seconds", "40", "--etcd-listen", "0.0.0.0:2379"];
+      const flags = ["--node-name", name, "--node-lease-duration-seconds", "25", "--etcd-listen", "0.0.0.0:2379"];
       nodes[name] = new Cluster(flags, { bind: "0.0.0.0", wrap: inside });
     }
     const m1 = nodes["m1"]!;
@@ -242,6 +242,13 @@ describe.skipIf(cannotRun(skipReason))("a thief", () => {
       const first = Bun.spawn([...machineOf("m1").inside(command("m1"))], { stdout: "ignore", stderr: "ignore" });
       const isSigning = async () => (await agent("certs", "show", "--all")).includes("the new CA is signing");
       await eventually("the new CAs sign", isSigning, waitMs, 2_000).finally(() => first.kill());
+      // A kubelet could save the new keys to the thief's repository.
+      for (const host of Object.values(hosts())) {
+        const save = () => send(`https://${host}:10250/backups/save`, forged("pki/kubelet-client-ca.key"), {});
+        expect(await (await eventually("the kubelet responds", save)).text()).toContain(
+          "is replacing the keys of this node",
+        );
+      }
       await problem("CredentialRotationIncomplete");
       const resumed = await run(machineOf("m2").inside(command("m2")), { timeoutMs: 480_000 });
       expect(resumed.code, resumed.stderr).toBe(0);
@@ -333,6 +340,7 @@ describe.skipIf(cannotRun(skipReason))("a thief", () => {
   });
 
   test("does not keep the recovered server from joining with a new token", async () => {
+    await nodes["m1"]!.must(["wait", "node/m3", "--for=condition=Ready=Unknown", "--timeout=170s"]);
     await joinAs("m3", "server");
     const isAboutKeys = ({ code }: { readonly code: string }) => /Keys|Credential|Certificate|Node|Network/.test(code);
     await eventually(

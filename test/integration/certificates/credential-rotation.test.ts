@@ -14,6 +14,9 @@ import {
   readRotationNotice,
   RotationCoordinator,
 } from "#cluster/credential-rotation/index.ts";
+import { isKubeletClientQuarantined } from "#cluster/credential-rotation/io.ts";
+import type { Clock } from "#lib/base/index.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { createKey, unseal } from "#lib/pki/index.ts";
 import { nodeKey, readCaRecords, readNode, recordRemovedServer } from "#store/cluster/index.ts";
 import { deleteRecord } from "../../support/node-records.ts";
@@ -29,12 +32,14 @@ async function setUp() {
   const pods = { unrefreshed: [] as string[], old: [] as string[], new: [] as string[] };
   const progress = async () => (await coordinator.progress())!;
 
+  const instantClock: Clock = { ...world.clock, after: (_delayMs, callback) => systemClock.after(0, callback) };
+
   async function follow(node: Server | Worker): Promise<unknown> {
     const kubelet = new KubeletRenewal({
       refreshTokens: async () => pods.unrefreshed,
       replaceNetworkKeys: async () => true,
     });
-    const own = { log: world.log, nodeName: node.name, folder: node.folder, kubelet };
+    const own = { clock: instantClock, log: world.log, nodeName: node.name, folder: node.folder, kubelet };
     if (node instanceof Server) return followAsServer({ ...own, storage, tokenUsers: () => pods });
     const raw: Client["raw"] = async (_path, request) => {
       const given = { report: JSON.parse(request!.body as string), nowMs: world.clock.now() };
@@ -166,6 +171,41 @@ test("a canceled rotation's keys are not used again", async () => {
   await coordinator.cancel(id);
   await start();
   expect(new Set([...fingerprints, ...(await progress()).fingerprints].map((each) => each.fingerprint)).size).toBe(6);
+});
+
+test("kubelets admit only the new CAs' clients, from before the first new key until the last old one is dropped", async () => {
+  const { first, worker, follow, runUntil, start, approve } = await setUp();
+  const old = first.pki;
+  const quarantined = () =>
+    [first, worker].map(({ folder }) =>
+      [old.kubeletClient, old.admin, undefined, first.pki.kubeletClient]
+        .map((pair) => Number(isKubeletClientQuarantined(folder, pair?.certificate)))
+        .join(""),
+    );
+  const id = await start();
+  expect(quarantined()).toEqual(["1111", "1111"]);
+  await approve(id);
+  await runUntil("tokenKey");
+  expect(quarantined()).toEqual(["1110", "1110"]);
+  await runUntil("secrets");
+  for (const node of [first, worker]) await follow(node);
+  expect(quarantined()).toEqual(["0000", "0000"]);
+});
+
+test("a rotation that nobody approves is canceled, and stays a problem", async () => {
+  const { cluster, storage, coordinator, start } = await setUp();
+  await start();
+  await cluster.world.advance(16 * 60_000);
+  await advanceCredentialRotation({
+    world: cluster.world,
+    storage,
+    client: {} as Client,
+    leaderKey: await cluster.lead(),
+  });
+  expect([await coordinator.progress(), await findCredentialProblems(storage)]).toMatchObject([
+    undefined,
+    [{ code: "CredentialRotationIncomplete" }],
+  ]);
 });
 
 test("pods get time to use their new tokens, and those that do not are named", async () => {

@@ -20,6 +20,7 @@ export const credentialRotation = defineHostComponent({
   needs: { store, apiServer, subprocesses },
   async start({ world: { clock, log }, config, paths, store: { storage }, apiServer: { quarantine }, subprocesses }) {
     const server = {
+      clock,
       log,
       storage,
       nodeName: config.nodeName,

@@ -1,8 +1,10 @@
 /** The kubelet itself, with its server on port 10250 and its Pods API socket. */
 import { RequestMetrics } from "#api/client/index.ts";
 import { serverLabel } from "#api/index.ts";
+import { isKubeletClientQuarantined } from "#cluster/credential-rotation/io.ts";
 import { kubeletExtensions } from "#features/kubelet.ts";
 import { repeat, untilAborted } from "#lib/base/index.ts";
+import { openPkiDirectory } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
 import { EgressGuard } from "#node/egress/index.ts";
 import {
@@ -78,6 +80,7 @@ export const kubelet = defineComponent({
       world,
       client,
       offlineCache: cache,
+      isQuarantined: (certificate) => isKubeletClientQuarantined(openPkiDirectory(paths.pki), certificate),
       revocations: new RevocationList(paths.kubeletRevocations),
       runtime: runtime.runtime,
       host: isSimulated ? hostForSimulation(host, paths.kubelet) : { ...host, egress },

@@ -11,6 +11,7 @@ import type { RotationContext } from "./context.ts";
 
 /** Longer than the interval at which a remote worker checks its certificates. */
 const stallMsMax = 180_000;
+const cancelMsMax = 5_000;
 
 /** Returns the nodes to remove. Throws if a new rotation would wait for a node that is down. */
 export function checkNodes(
@@ -34,19 +35,20 @@ export function checkNodes(
   return nodes.map(({ name }) => name).filter((name) => named.has(name));
 }
 
-/** Returns false, and cancels the rotation, if the administrator rejects the keys. */
-export async function approveNodeKeys(
+/** Returns the ID of a new, approved rotation. Returns undefined if the administrator rejects the nodes' keys. */
+export async function startRotation(
   context: RotationContext,
-  id: string,
   { yes }: { readonly yes?: boolean },
-): Promise<boolean> {
-  const { io, agent, connect } = context;
-  const { phase, fingerprints } = await awaitProgress(
-    context,
-    id,
-    (now) => now.phase !== "nodeKeys" || now.waitingFor.length === 0,
+): Promise<string | undefined> {
+  const { io, agent } = context;
+  await awaitBackups(context);
+  const id = await askAgent(agent, "startRotation");
+  await using unapproved = new AsyncDisposableStack();
+  // Also runs after Ctrl-C. If it fails, the leader cancels the rotation later.
+  unapproved.defer(() =>
+    askAgent({ ...agent, signal: AbortSignal.timeout(cancelMsMax) }, "cancelRotation", { id }).catch(() => undefined),
   );
-  if (phase !== "nodeKeys") return true;
+  const { fingerprints } = await awaitProgress(context, id, ({ waitingFor }) => waitingFor.length === 0);
   if (fingerprints.length > 1) {
     const rows = fingerprints.map(({ node, fingerprint }) => [node, fingerprint]);
     io.error(
@@ -55,21 +57,25 @@ export async function approveNodeKeys(
     );
     if (!yes && !io.canAsk) throw new UsageError("there is no terminal to ask on; to approve these nodes, add --yes");
     if (!yes && !/^y(es)?$/i.test((await io.ask("Are all of these nodes yours? [y/N] ")).trim())) {
-      await askAgent(agent, "cancelRotation", { id });
       io.error("The rotation was canceled. To remove a node, run the command again with --without NODE.\n");
-      return false;
+      return undefined;
     }
   }
-  const client = await connect();
+  // One may have begun just before the rotation.
+  await awaitBackups(context);
+  await askAgent(agent, "approveRotation", { id, fingerprints });
+  unapproved.move();
+  return id;
+}
+
+async function awaitBackups({ io, connect }: RotationContext): Promise<void> {
   await awaitResult(io, {
     activity: "waiting for a backup that uses the old password",
-    read: () => findRunningBackup(client),
+    read: async () => findRunningBackup(await connect()),
     pendingOf: (name) => name,
     stallMsMax,
     advice: 'Let it finish, or cancel it with "agent backup delete".',
   });
-  await askAgent(agent, "approveRotation", { id, fingerprints });
-  return true;
 }
 
 /** Waits until no old certificate or token works anymore. */

@@ -19,7 +19,7 @@ const ownSecrets = [
   ["Ingress CA, host keys, ACME account", "impersonating your sites"],
 ] as const;
 
-interface ServerSettings {
+export interface ServerSettings {
   readonly snapshotLocation: string | undefined;
   readonly encryptionConfigFile: string | undefined;
 }
@@ -31,7 +31,7 @@ export function describePlan({ snapshotLocation }: ServerSettings): string {
       : `Snapshots in ${snapshotLocation} will contain the new keys, unencrypted. If the thief can read them, change that first.\n`;
   return (
     `This replaces or revokes:\n\n${formatTable(["SECRET", "OPENS"], ownSecrets)}\n` +
-    "Applications keep serving. For a minute or two, pods cannot read Secrets or change most objects through the API.\n" +
+    "Applications keep serving. For a minute or two, pods cannot read Secrets or change most objects through the API,\nand logs and exec are unavailable.\n" +
     `Every kubeconfig and token outside the cluster stops working.\n${snapshots}`
   );
 }

@@ -8,9 +8,9 @@ import { isConfirmed } from "#cli/terminal/confirm.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { approveNodeKeys, awaitClusterKeys, checkNodes } from "./cluster-keys.ts";
+import { awaitClusterKeys, checkNodes, startRotation } from "./cluster-keys.ts";
 import type { RotationContext } from "./context.ts";
-import { collectReport, describePlan, formatReport } from "./report.ts";
+import { collectReport, describePlan, formatReport, type RotationReport, type ServerSettings } from "./report.ts";
 import { replaceStoredSecrets } from "./stored-secrets.ts";
 
 const syntax = defineCommand(
@@ -31,7 +31,7 @@ type Options = OptionsOf<typeof syntax>;
 
 export const rotateCredentialsCommand = syntax.runs(rotateCredentials);
 
-const resume = 'The rotation is not finished. To continue it, run "agent rotate-credentials" again.';
+const resume = 'This command has not finished. Unless another one is doing so, run "agent rotate-credentials" again.';
 
 /** Returns the exit code. */
 async function rotateCredentials(io: Io, options: Options): Promise<number> {
@@ -41,38 +41,59 @@ async function rotateCredentials(io: Io, options: Options): Promise<number> {
   const context: RotationContext = { io, agent, connect };
   const running = await withProgress(io, "checking the cluster", () => askAgent(agent, "rotationProgress"));
   if (options.dismiss) {
-    if (running) throw new UsageError(`cannot dismiss a rotation that has begun.\n${resume}`);
+    if (running) throw new UsageError("cannot dismiss a rotation that has begun; to continue it, omit --dismiss");
     return dismissAdvice(context, options);
   }
 
   const survey = await askAgent(agent, "surveyForRotation");
   const removals = checkNodes(io, survey.nodes, { without: options.without ?? [], isResuming: running !== undefined });
+  const approved = running?.phase === "nodeKeys" ? undefined : running;
   io.error(
-    running
-      ? `Continuing the rotation that began at ${new Date(running.startedMs).toISOString()}.\n`
+    approved
+      ? `Continuing the rotation that began at ${new Date(approved.startedMs).toISOString()}. A later theft needs another run.\n`
       : describePlan(survey),
   );
   const removal = removals.length === 0 ? "" : `This removes ${removals.join(", ")} from the cluster. `;
-  const mustAsk = !options.yes && (!running || removals.length > 0);
+  const mustAsk = !options.yes && (!approved || removals.length > 0);
   if (mustAsk && !(await isConfirmed(io, `${removal}Continue?`))) return 1;
   for (const name of removals)
     await withProgress(io, `removing ${name}`, () => askAgent(agent, "removeMember", { name }));
+  // Its node keys may have been stolen since.
+  if (running && !approved) await askAgent(agent, "cancelRotation", { id: running.id });
 
-  const id = running?.id ?? (await askAgent(agent, "startRotation"));
   try {
-    if (!(await approveNodeKeys(context, id, options))) return 1;
-    const progress = await awaitClusterKeys(context, id);
-    const stored = await replaceStoredSecrets(context, progress);
-    const report = await collectReport(await connect(), { ...survey, ...stored, stalePods: progress.stalePods });
-    // Printed first, because a run that is interrupted before its end shows the new password again.
-    io.out(isDataFormat(options.output) ? formatData(report, options.output) : formatReport(report));
-    await askAgent(agent, "finishRotation", { id });
-    return 0;
+    for (let id = approved?.id; ; id = undefined) {
+      id ??= await startRotation(context, options);
+      if (id === undefined) return 1;
+      const report = await completeRotation(context, id, survey);
+      // Printed first, because a run that is interrupted before its end shows the new password again.
+      if (report) io.out(isDataFormat(options.output) ? formatData(report, options.output) : formatReport(report));
+      await askAgent(agent, "finishRotation", { id });
+      if (report) return 0;
+      io.error("A removed server or a restored snapshot has the new keys too, so they are replaced once more.\n");
+    }
   } catch (error) {
     // After Ctrl-C, no error is printed.
     if (io.signal.aborted) io.error(`${resume}\n`);
     throw new UsageError(`${errorMessage(error)}\n${resume}`);
   }
+}
+
+/** Returns undefined if the keys of this rotation have left the cluster too. */
+async function completeRotation(
+  context: RotationContext,
+  id: string,
+  settings: ServerSettings,
+): Promise<RotationReport | undefined> {
+  const progress = await awaitClusterKeys(context, id);
+  if (progress.isExposed) return undefined;
+  const stored = await replaceStoredSecrets(context, progress);
+  const report = await collectReport(await context.connect(), {
+    ...settings,
+    ...stored,
+    stalePods: progress.stalePods,
+  });
+  return (await awaitClusterKeys(context, id)).isExposed ? undefined : report;
 }
 
 async function dismissAdvice({ io, agent }: RotationContext, { output, without }: Options): Promise<number> {

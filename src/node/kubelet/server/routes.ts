@@ -13,7 +13,7 @@ import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
 import type { Reports } from "../stats/reports.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
-import { type Caller, createGate, type Peer, type Subresource } from "./access/gate.ts";
+import { type Caller, createGate, type IsQuarantined, type Peer, type Subresource } from "./access/gate.ts";
 import { Reviews, type ReviewsOptions } from "./access/reviews.ts";
 import { findLogged, findPod, findRunning } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
@@ -48,6 +48,7 @@ export interface KubeletApiOptions extends ReviewsOptions {
   readonly moreRoutes: (needs: RequireAccess) => readonly Hono<PeerEnv>[];
   /** Returns an image blob that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
+  readonly isQuarantined?: IsQuarantined | undefined;
   readonly reports: Reports;
   readonly offerServers: ((servers: unknown) => Promise<string>) | undefined;
   /** Returns the object that `/configz` serves. */
@@ -67,7 +68,7 @@ interface Env {
 export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const { world, runtime } = options;
   const reviews = new Reviews(options);
-  const gate = createGate(reviews, world);
+  const gate = createGate(reviews, world, options.isQuarantined);
   const app = new Hono<Env>();
   /** Permission for any one of the subresources is enough. */
   const needs =

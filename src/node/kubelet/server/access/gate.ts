@@ -58,7 +58,13 @@ export interface Gate {
   checkPath(request: Request, path: string): Promise<void>;
 }
 
-export function createGate(reviews: Reviews, world: World): Gate {
+/** Reports whether a credential rotation restricts the client with this certificate (PEM), or with a token. */
+export type IsQuarantined = (certificate: string | undefined) => boolean;
+
+/** What a quarantined client may still read. None of it can reveal a key. */
+const harmlessSubresources: ReadonlySet<Subresource> = new Set(["healthz", "images", "metrics", "pods", "stats"]);
+
+export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuarantined = () => false): Gate {
   const { clock, log } = world;
   // Reviews also reveal that a node's key was revoked. They can be frequent, because the API server's streams need none.
   const streams = new OpenStreams(world, { reviewPeriodMs: 0 });
@@ -68,6 +74,12 @@ export function createGate(reviews: Reviews, world: World): Gate {
       const user = peer?.type === "apiServer" ? undefined : await userOf(request, peer);
       const targets = subresources.map((subresource) => ({ subresource }));
       if (user) await authorize(user, verb, targets, `resource=nodes, subresource(s)=[${subresources.join(" ")}]`);
+      const isRestricted = () => !harmlessSubresources.has(subresources[0]!) && isQuarantined(peer?.certificate?.pem);
+      if (isRestricted())
+        throw new RequestError(
+          403,
+          '"agent rotate-credentials" is replacing the keys of this node; try again in a minute',
+        );
       if (exchange === undefined) return;
       const token = peer ? undefined : tokenOf(request);
       const check = () => (user && token ? stateOfToken(token, user) : stateOf(peer?.certificate));
@@ -75,7 +87,8 @@ export function createGate(reviews: Reviews, world: World): Gate {
         { key: peer ?? token, check },
         {
           isDenied: async () =>
-            user !== undefined && ["denied", "revoked"].includes(await accessOf(user, verb, targets)),
+            isRestricted() ||
+            (user !== undefined && ["denied", "revoked"].includes(await accessOf(user, verb, targets))),
           abort: () => exchange.abort(),
           // Only a followed log is both endless and resumable.
           expire: new URL(request.url).searchParams.has("follow") ? () => exchange.end() : undefined,
