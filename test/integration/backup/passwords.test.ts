@@ -37,3 +37,16 @@ test("a backup waits for the new password, and older backups are still checked, 
   await cluster.until("the old backup is deleted", async () => snapshotCounts()["node:m2 _cluster"] === 0);
   expect(snapshotCounts()["node:m2 _cluster.0123abcd"]).toBeGreaterThan(0);
 });
+
+test("the first backup with a new password does not go to the mount point of a missing disk", async () => {
+  await using cluster = await BackupCluster.start("m1", "m2");
+  const { repositories } = cluster.restic;
+  const disk = "node:m2:/mnt/disk";
+  await cluster.backUp(disk);
+  await replaceBackupPassword(cluster.client, "0123abcd");
+  const mounted = [...repositories];
+  cluster.wipe(disk);
+  expect((await cluster.backUp(disk)).status!.errors!.join()).toContain("--recreate");
+  for (const entry of mounted) repositories.set(...entry);
+  expect((await cluster.backUp(disk)).status!.phase).toBe("Completed");
+});

@@ -94,6 +94,12 @@ export class Repositories implements Disposable {
     return Repositories.open(context, backup.spec.target, generationOf(backup));
   }
 
+  /** Reports whether this repository of the backup's generation exists. */
+  static async exists(context: BackupContext, backup: Backup, name: RepositoryName): Promise<boolean> {
+    using repositories = await Repositories.of(context, backup);
+    return (await unless("NoRepository", repositories.listSnapshots(name))) !== undefined;
+  }
+
   /** Opens the repositories of a generation, by default those for new backups. Rejects like `of`. */
   static async open(context: BackupContext, target: BackupTarget, generation?: string): Promise<Repositories> {
     const { secretName: name } = target;

@@ -330,13 +330,14 @@ export class BackupRun {
   async #onMissing(name: RepositoryName, generation: string): Promise<void> {
     const { target, recreate } = this.#backup.spec;
     const key = keyOfRepository(name);
-    const affected = this.#earlier.filter(
-      (backup) =>
-        generationOf(backup) === generation && snapshotsOf(backup).some((copy) => keyOfRepository(copy) === key),
-    );
+    const stored = this.#earlier.filter((backup) => snapshotsOf(backup).some((copy) => keyOfRepository(copy) === key));
+    const affected = stored.filter((backup) => generationOf(backup) === generation);
     const newestSequence = Math.max(...this.#earlier.map(sequenceOf));
     // Node repositories are prepared after the cluster repository, which proves that the disk is mounted.
-    if (affected.length > 0 && name.name === clusterRepository && !recreate && !mayRecreateTarget(target.location)) {
+    const mustExist =
+      stored.length > 0 && name.name === clusterRepository && !recreate && !mayRecreateTarget(target.location);
+    // After a new password, the previous password's repository is that proof.
+    if (mustExist && (affected.length > 0 || !(await Repositories.exists(this.#context, stored.at(-1)!, name)))) {
       throw new Error(
         `${labelOf(name)} is gone; make it available again, or start over with "agent backup create --to ${target.location} --recreate"`,
       );
