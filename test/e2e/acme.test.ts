@@ -159,6 +159,9 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
     };
     const thief = new AcmeClient({ ...settings, accountKey: JSON.parse(atob(account)) });
     await expect(thief.order(["a.example.com"], new Uint8Array(), { type: "http-01" })).rejects.toThrow("deactivated");
+    expect(
+      await cluster.must(["get", "ingressclass", "kubun", "-o", "jsonpath={.metadata.annotations}"]),
+    ).not.toContain("thumbprint");
     await route("b", "b.example.com");
     await certified("b.example.com");
   });

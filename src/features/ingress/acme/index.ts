@@ -1,7 +1,6 @@
 export {
   type AccountKey,
   AcmeClient,
-  AcmeError,
   type AcmeOptions,
   type Challenge,
   challengePath,

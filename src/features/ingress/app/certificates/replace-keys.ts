@@ -6,9 +6,8 @@ import { X509Certificate } from "node:crypto";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { ownClassName } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import type { Clock } from "#lib/base/index.ts";
+import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { crossSign } from "#lib/pki/index.ts";
-import { AcmeError } from "../../acme/index.ts";
 import {
   accountSecretName,
   caSecretName,
@@ -81,7 +80,7 @@ async function listHostCertificates(client: Client): Promise<readonly Secret[]> 
  * Revokes the replaced ACME certificates, and deactivates the account, whose authorizations would let a thief order new
  * ones. The next order creates a new account.
  *
- * @returns what the ACME server refused. Rejects if it cannot be reached.
+ * @returns the requests to the ACME server that failed. They must not keep the rotation from ending.
  */
 export async function retireAcmeAccount(client: Client, clock: Clock): Promise<readonly string[]> {
   const account = await ifFound(client.get(secrets, { namespace, name: accountSecretName }));
@@ -89,10 +88,7 @@ export async function retireAcmeAccount(client: Client, clock: Clock): Promise<r
   const acme = acmeSettings((await ifFound(client.get(ingressClasses, { name: ownClassName })))?.metadata ?? {});
   const refusals = acme ? [] : ["deactivate the ACME account: ACME is turned off, so its server is unknown"];
   const attempt = (what: string, request: Promise<void>): Promise<unknown> =>
-    request.catch((error: unknown) => {
-      if (!(error instanceof AcmeError) || !finalErrors.has(error.type)) throw error;
-      refusals.push(`${what}: ${error.message}`);
-    });
+    request.catch((error: unknown) => refusals.push(`${what}: ${errorMessage(error)}`));
   if (acme !== undefined) {
     const server = createAcmeClient(clock, acme, atob(account.data!["key"]!));
     const all = await listHostCertificates(client);
@@ -109,12 +105,12 @@ export async function retireAcmeAccount(client: Client, clock: Clock): Promise<r
     }
     await attempt("deactivate the ACME account", server.deactivate());
   }
+  // Nodes answer every HTTP-01 challenge for the key with this thumbprint, also at another ACME server.
+  const patch = { metadata: { annotations: { [annotations.thumbprint]: null } } };
+  await ifFound(client.patch(ingressClasses, { name: ownClassName }, patch, merge));
   await ifFound(client.delete(secrets, { namespace, name: accountSecretName }));
   return refusals;
 }
-
-/** The errors that a retry cannot fix (RFC 8555 §6.7). */
-const finalErrors: ReadonlySet<string> = new Set(["unauthorized", "malformed", "badRevocationReason", "unsupported"]);
 
 /** Returns undefined unless `chain` is PEM in base64. */
 function leafOf(chain = ""): X509Certificate | undefined {
