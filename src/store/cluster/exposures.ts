@@ -27,6 +27,12 @@ export const recordExposure = (exposure: Exposure): Op => ({
 
 export const recordRemovedServer = (node: string): Op => recordExposure({ type: "removedServer", node });
 
+/** For a server that has rejoined with the same disk. */
+export const forgetRemovedServer = (node: string): Op => ({
+  type: "delete",
+  key: exposureKey({ type: "removedServer", node }),
+});
+
 /** Reads the local replica. */
 export async function readExposures(storage: Storage): Promise<readonly Exposure[]> {
   const { kvs } = await storage.range({ ...exposureRange, serializable: true });

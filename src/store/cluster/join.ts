@@ -6,7 +6,7 @@ import { familyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts
 import type { Storage } from "#store/mvcc/index.ts";
 import { readApiAddress } from "./api-address.ts";
 import { readCredentialRotation } from "./credential-rotation.ts";
-import { recordRemovedServer } from "./exposures.ts";
+import { forgetRemovedServer, recordRemovedServer } from "./exposures.ts";
 import {
   type ClusterSettings,
   type JoinAnswer,
@@ -259,6 +259,7 @@ export class JoinService {
           { type: "put", key: nodeKey(node.name), value: encodeRecord(record) },
           { type: "delete", key: formerMemberKey(node.name) },
           ...(previous?.nodeKey !== undefined && !isOwner ? [recordRemovedServer(node.name)] : []),
+          ...(isOwner && previous === undefined && token.role === "server" ? [forgetRemovedServer(node.name)] : []),
           { type: "put", key: tokenKey(token.id), value: encodeRecord(withUse(token, user, world.clock.now())) },
         ],
         failure: [],

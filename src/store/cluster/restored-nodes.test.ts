@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import * as v from "valibot";
 import type { KeyValue } from "#store/mvcc/index.ts";
+import { rotationKey } from "./credential-rotation.ts";
 import { decodeRecord, encodeRecord, nodeKey } from "./records.ts";
 import { oldNodesIn, planRestoredNodes } from "./restored-nodes.ts";
 
@@ -52,9 +53,33 @@ test("the new store keeps the records of expected workers, and the keys of forme
     worker: { ...defaults, name: "worker", role: "worker", memberId: 0, keys },
   });
   expect(below("/kubun/former-members/")).toEqual({ server: { keys: ["node key"] } });
+  expect(Object.keys(below("/kubun/exposures/"))).toEqual(["servers/server"]);
   const restored = below("/kubun/restored-nodes/");
   expect(Object.keys(restored)).toEqual(oldNodesIn(kvs).map(({ name }) => name));
   expect(restored).toMatchObject({ excluded: { state: "excluded" }, worker: { state: "awaited", revision: 9 } });
+});
+
+test.each([
+  ["nodeKeys", false],
+  ["authorities", true],
+  ["secrets", false],
+])("a credential rotation in the phase %s is restored: %p", (phase, isKept) => {
+  const rotation = kv(rotationKey, {
+    id: "",
+    phase,
+    startedMs: 0,
+    phaseMs: 0,
+    stalePods: [],
+    completedSteps: ["backups"],
+  });
+  const planned = planRestoredNodes({
+    kvs: [rotation],
+    revision: 9,
+    nodeName: "self",
+    excluded: [],
+    savedTime: "then",
+  });
+  expect(planned.includes(rotation)).toBe(isKept);
 });
 
 test("other keys are kept in order, and excluded nodes cannot reclaim their names", () => {

@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { type Infer } from "#lib/base/schema/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
-import { rotationReportKey } from "./credential-rotation.ts";
+import { credentialRotationSchema, rotationKey, rotationReportKey } from "./credential-rotation.ts";
 import { type Exposure, exposureKey } from "./exposures.ts";
 import {
   decodeRecord,
@@ -84,13 +84,17 @@ export function planRestoredNodes(input: RestoredNodesInput): readonly KeyValue[
   };
   const expose = (exposure: Exposure): void => put(exposureKey(exposure), exposure);
   if (savedTime !== undefined) expose({ type: "restore", time: savedTime });
+  // A saved rotation would keep the other servers from joining. It is needed only to finish a replacement of the CAs.
+  const rotation = kept.get(rotationKey);
+  const phase = rotation && decodeRecord(credentialRotationSchema, rotation).phase;
+  if (savedTime !== undefined && (phase === "nodeKeys" || phase === "secrets")) kept.delete(rotationKey);
   // A snapshot has no node key, so the restored server would contest its own report.
   kept.delete(rotationReportKey(nodeName));
   for (const { name, role } of oldNodesIn(kvs)) {
     const state = excluded.includes(name) ? "excluded" : "awaited";
     put(restoredNodeKey(name), { name, role, state, revision });
     const record = records.get(name);
-    if (state === "excluded" && role === "server") expose({ type: "removedServer", node: name });
+    if (role === "server" && name !== nodeName) expose({ type: "removedServer", node: name });
     if (state === "excluded" || name === nodeName) kept.delete(formerMemberKey(name));
     else if (role === "worker") put(nodeKey(name), { ...record!, role, memberId: 0 });
     else if (role === "server") put(formerMemberKey(name), { keys: identifyingKeys(record!) });

@@ -17,12 +17,16 @@ import {
   caRecordKey,
   clusterPaths,
   formatToken,
+  formerMemberKey,
   joinText,
   membershipText,
   parseToken,
   putNode,
+  readExposures,
   readNode,
   recordHeartbeat,
+  recordRemovedServer,
+  rejoinText,
   renewalText,
   rotationText,
   tokenKey,
@@ -78,6 +82,22 @@ test.each(["deleted", "replaced"])("a %s token stays invalid when a restore brin
   expect(failureOf(await join())).toStartWith("401 the token is not known here");
   expect((await call("GET", "tokens")).text).not.toContain(id);
 });
+
+test.each([
+  ["the same machine with a server token", "server", other, 0],
+  ["the same machine with a worker token", "worker", other, 1],
+  ["another machine", "server", createKey(), 1],
+])(
+  "the advice to rotate ends only if a removed server's disk returns as a server: %s",
+  async (_, role, former, exposures) => {
+    const { join, storage, token, world } = await setUp(role);
+    await putRecord(storage, formerMemberKey("w1"), { keys: [other.publicKey] });
+    await storage.txn({ compare: [], success: [recordRemovedServer("w1")], failure: [] });
+    const text = rejoinText({ token: parseToken(token)!, version: "", nowMs: world.clock.now(), node, keys });
+    expect((await join({ formerProofs: [keyProof.create(former.key, text)] })).code).toBe(201);
+    expect(await readExposures(storage)).toHaveLength(exposures);
+  },
+);
 
 test("no node joins while the credentials are being replaced", async () => {
   const { join, storage, world } = await setUp("server");

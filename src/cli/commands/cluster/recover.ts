@@ -15,6 +15,7 @@ import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
+import { restoredAccessWarning } from "./exposure-warnings.ts";
 import { askAboutNodes, describeNodes, formatNodes, nodeChoiceFlags } from "./other-nodes.ts";
 
 const syntax = defineCommand(
@@ -60,6 +61,7 @@ async function recover(io: Io, options: Options): Promise<number> {
   const { isDecided: _, ...report } = await withProgress(io, "writing a new log", () =>
     recoverNode({ ...given, ...choice, isDry: false }),
   );
+  if (report.damage?.snapshot) io.error(restoredAccessWarning);
   if (isDataFormat(options.output)) io.out(formatData(report, options.output));
   else {
     io.out(
