@@ -31,7 +31,8 @@ export function describePlan({ snapshotLocation }: ServerSettings): string {
       : `Snapshots in ${snapshotLocation} will contain the new keys, unencrypted. If the thief can read them, change that first.\n`;
   return (
     `This replaces or revokes:\n\n${formatTable(["SECRET", "OPENS"], ownSecrets)}\n` +
-    "Applications keep serving. For a minute or two, pods cannot read Secrets or change most objects through the API,\nand logs and exec are unavailable.\n" +
+    "Applications keep serving. For a minute or two, pods cannot read Secrets or change most objects through the API,\n" +
+    "and logs and exec are unavailable. A volume move or restore that is running may fail, and must then be repeated.\n" +
     `Every kubeconfig and token outside the cluster stops working.\n${snapshots}`
   );
 }
