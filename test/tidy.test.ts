@@ -504,9 +504,9 @@ describe("tidy", () => {
     const withOwnTrees = [
       "cli/commands/{changes/diff,changes/edit,cluster/upgrade,other/bench/harness,other/chaos/harness}.ts",
       "lab/{chaos/part-faults,library/platforms/https-listener}.ts",
-      "lib/{base/io,linux/remove-tree,web-assets/io}.ts",
-      "node/kubelet/linux/{atomic-volume,storage/tree/target-tree}.ts",
-      "node/runtime/images/{archive,untar}.ts",
+      "lib/{base/io,web-assets/io}.ts",
+      "node/kubelet/linux/atomic-volume.ts",
+      "node/runtime/images/archive.ts",
       "store/cluster-snapshot/location.ts",
     ].flatMap((pattern) => alternatives(`src/${pattern}`));
     const removing = production.filter(({ text }) => /\brm(Sync)?\(.*recursive: true/.test(text));

@@ -4,9 +4,10 @@
  * Other processes may modify the tree during the walk, possibly to redirect it outside. Directories are therefore
  * entered through descriptors, and symbolic links are counted but not followed.
  */
-import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync } from "node:fs";
+import { closeSync, constants, fstatSync, lstatSync, openSync } from "node:fs";
 import { mountIdOf } from "./mounts.ts";
 import { O } from "./numbers.ts";
+import { entryPath, readDirectoryBatch } from "./read-directory.ts";
 
 export interface DiskSpace {
   readonly bytes: number;
@@ -47,7 +48,7 @@ export async function measureDiskUsage(
 /** A directory that is being read. */
 interface Level {
   readonly fd: number;
-  /** Bytes, because a name need not be UTF-8. */
+  /** The rest of the current batch. */
   names: Buffer[];
 }
 
@@ -65,8 +66,8 @@ class Walk {
     const endMs = performance.now() + ms;
     for (let level = this.#levels.at(-1); level; level = this.#levels.at(-1)) {
       const name = level.names.pop();
-      if (name === undefined) closeSync(this.#levels.pop()!.fd);
-      else this.visit(Buffer.concat([Buffer.from(`/proc/self/fd/${level.fd}/`), name]));
+      if (name === undefined) this.#read(level);
+      else this.visit(entryPath(level.fd, name));
       if (performance.now() >= endMs) return false;
     }
     return true;
@@ -108,10 +109,14 @@ class Walk {
     if (this.#levels.length === nestingMax) throw new RangeError("a directory is nested too deeply to be measured");
     const fd = ifPresent(() => openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW));
     if (fd === undefined) return;
-    const level: Level = { fd, names: [] };
-    this.#levels.push(level);
-    if (fstatSync(fd).ino === inode)
-      level.names = ifPresent(() => readdirSync(`/proc/self/fd/${fd}`, { encoding: "buffer" })) ?? [];
+    if (fstatSync(fd).ino === inode) this.#levels.push({ fd, names: [] });
+    else closeSync(fd);
+  }
+
+  #read(level: Level): void {
+    const batch = readDirectoryBatch(level.fd);
+    if (batch === undefined) closeSync(this.#levels.pop()!.fd);
+    else level.names = batch.names;
   }
 }
 

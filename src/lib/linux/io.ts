@@ -17,6 +17,7 @@ export {
   removeTreeDurablySync,
   removeTreeExceptMounts,
   removeTreeSync,
+  removeUnmountedSync,
 } from "./remove-tree.ts";
 export { enterSandbox } from "./sandbox.ts";
 export * from "./sockets.ts";

@@ -1,19 +1,51 @@
 import { expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
-import { removeTree } from "./remove-tree.ts";
+import { removeTree, removeTreeSync } from "./remove-tree.ts";
 
-test("removes a tree regardless of depth, names and flags, and leaves link targets alone", async () => {
-  const folder = testFolder("/var/tmp");
-  // chattr needs root, and a file system with these flags.
-  const script = `mkdir -p kept/file tree/locked tree/${"deep/".repeat(40)}; cd tree
+const variants = Object.entries({ removeTree, removeTreeSync });
+
+test.each(variants)(
+  "%s removes a tree regardless of names and flags, and leaves link targets alone",
+  async (_, remove) => {
+    const folder = testFolder("/var/tmp");
+    // chattr needs root, and a file system with these flags.
+    const script = `mkdir -p kept/file tree/locked tree/${"deep/".repeat(40)}; cd tree
     touch locked/a locked/b "$(printf '\\377')" $(seq 40); mkfifo pipe; ln -s ../kept link
     chattr +i locked/a locked ${"deep/".repeat(39)}; chattr +a locked/b; true`;
-  expect(Bun.spawnSync(["sh", "-c", script], { cwd: folder }).exitCode).toBe(0);
-  for (const name of ["tree/link", "tree/1", "missing/too"]) await removeTree(join(folder, name));
-  expect(readdirSync(join(folder, "tree"))).toHaveLength(43);
-  Bun.spawnSync(["ln", "-s", "../kept", "tree/link"], { cwd: folder });
-  await removeTree(join(folder, "tree"));
-  expect(readdirSync(folder, { recursive: true })).toEqual(["kept", "kept/file"]);
+    expect(Bun.spawnSync(["sh", "-c", script], { cwd: folder }).exitCode).toBe(0);
+    for (const name of ["tree/link", "tree/1", "missing/too"]) await remove(join(folder, name));
+    expect(readdirSync(join(folder, "tree"))).toHaveLength(43);
+    Bun.spawnSync(["ln", "-s", "../kept", "tree/link"], { cwd: folder });
+    await remove(join(folder, "tree"));
+    expect(readdirSync(folder, { recursive: true })).toEqual(["kept", "kept/file"]);
+  },
+);
+
+// `fs.rm` needs minutes for this depth.
+test.each(variants)("%s removes a tree that is 8,000 levels deep and 2,000 directories wide", async (_, remove) => {
+  const folder = testFolder("/dev/shm");
+  const [tree, next] = [join(folder, "tree"), join(folder, "next")];
+  for (let index = 0; index < 2_000; index++) mkdirSync(join(tree, String(index)), { recursive: true });
+  for (let round = 0; round < 80; round++) {
+    const bottom = next + "/a".repeat(99);
+    mkdirSync(bottom, { recursive: true });
+    renameSync(tree, join(bottom, "a"));
+    renameSync(next, tree);
+  }
+  await remove(tree);
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a directory that is moved out of the tree does not lead the removal outside", async () => {
+  const folder = testFolder();
+  for (const path of ["tree/moved", "outside/kept"]) mkdirSync(join(folder, path), { recursive: true });
+  const moved = join(folder, "tree/moved");
+  for (let index = 0; index < 1_000; index++) mkdirSync(join(moved, String(index)));
+  const removal = removeTree(join(folder, "tree"));
+  while (readdirSync(moved).length === 1_000) await new Promise(setImmediate);
+  renameSync(moved, join(folder, "outside/moved"));
+  await expect(removal).rejects.toThrow("was moved");
+  expect(readdirSync(join(folder, "outside")).sort()).toEqual(["kept", "moved"]);
 });

@@ -1,20 +1,22 @@
 /**
  * Recursive removal that never follows symbolic links or enters mounts, even bind mounts from the same device.
  *
- * `fs.rm` fails on files protected with `chattr`. The fallback is a slower walk with no depth limit, which enters
- * directories through descriptors so that no link can lead out of the tree.
+ * A container may have written the tree. `fs.rm` takes quadratic time in its depth, and fails on files protected with
+ * `chattr`. This walk takes linear time, and needs no disk space. Like fts(3), it keeps only the current directory open,
+ * and checks that `..` leads back to the directory that it came from.
  */
-import { constants, lstatSync, readdirSync, rmSync } from "node:fs";
-import { lstat, open, readdir, rename, rm, rmdir, unlink } from "node:fs/promises";
+import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, rmdirSync, unlinkSync } from "node:fs";
+import { rmdir, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import { isWithin } from "#lib/base/index.ts";
 import { syncDirectorySync } from "#lib/base/io.ts";
 import { mountPointsBelow, mountPointsBelowSync, resolveParents, resolveParentsSync } from "./mounts.ts";
+import { entryPath, readDirectoryBatch } from "./read-directory.ts";
 import { Arena, trySystemCall } from "./system-call.ts";
 
-/** Each level keeps a descriptor open. A deeper directory is moved to the top, and removed from there. */
-const depthMax = 32;
-const unlinksAtOnce = 32;
+/** A directory is read again if it is not empty, because some file systems renumber the entries after a removal. */
+const passesMax = 32;
+const SEEK_SET = 0;
 
 /** From <linux/fs.h>. */
 const FS_IOC_GETFLAGS = 0x80086601;
@@ -27,11 +29,11 @@ export async function removeTree(path: string): Promise<void> {
   refuseMounts(await removeTreeExceptMounts(path));
 }
 
-/** Like `removeTree`, for small trees of kubun's own files. */
+/** Like `removeTree`, but blocks the thread. */
 export function removeTreeSync(path: string): void {
   const mounts = mountPointsBelowSync(path);
   const parts = mounts.length === 0 ? [path] : partsAround(resolveParentsSync(path), mounts);
-  for (const part of parts) rmSync(part, { recursive: true, force: true });
+  for (const part of parts) removeUnmountedSync(part);
   refuseMounts(mounts);
 }
 
@@ -65,71 +67,115 @@ function partsAround(path: string, mounts: readonly string[]): readonly string[]
   return readdirSync(path).flatMap((name) => partsAround(`${path}/${name}`, mounts));
 }
 
+/** The calls that can be slow. The walk leaves them to its caller, and gets back one error or undefined per path. */
+type Walk<T> = Generator<{ readonly call: "unlink" | "rmdir"; readonly paths: readonly Buffer[] }, T, unknown[]>;
+
 async function removeUnmounted(path: string): Promise<void> {
-  try {
-    await rm(path, { recursive: true, force: true });
-  } catch (error) {
-    if (!["EPERM", "EMFILE", "ENAMETOOLONG"].includes(codeOf(error) ?? "")) throw error;
-    if (!(await removeFile(Buffer.from(path)))) await removeDirectory(Buffer.from(path), 0, undefined);
+  const steps = walk(Buffer.from(path));
+  for (let step = steps.next(); !step.done;) {
+    const remove = step.value.call === "unlink" ? unlink : rmdir;
+    step = steps.next(await Promise.all(step.value.paths.map((each) => remove(each).catch((error: unknown) => error))));
   }
 }
 
-/** Returns false for a directory. Paths are bytes, because names need not be UTF-8. */
-async function removeFile(path: Buffer): Promise<boolean> {
-  try {
-    await unlink(path);
-  } catch (error) {
-    if (codeOf(error) === "EISDIR") return false;
-    if (codeOf(error) === "EPERM") {
-      const info = await lstat(path);
-      if (info.isDirectory()) return false;
-      if (info.isFile()) await withOpen(path, 0, async (fd) => unprotect(fd));
-      await unlink(path);
-    } else ignoreMissing(error);
+/** Like `removeTreeSync`, for a tree that is known to contain no mounts. */
+export function removeUnmountedSync(path: string | Buffer): void {
+  const steps = walk(Buffer.from(path));
+  for (let step = steps.next(); !step.done;) {
+    const remove = step.value.call === "unlink" ? unlinkSync : rmdirSync;
+    step = steps.next(step.value.paths.map((each) => errorOf(() => remove(each))));
   }
-  return true;
 }
 
-/** `top` is the directory at depth 0. */
-async function removeDirectory(path: Buffer, depth: number, top: Buffer | undefined): Promise<void> {
-  await withOpen(path, constants.O_DIRECTORY, async (fd) => {
-    unprotect(fd);
-    if (top && depth === depthMax) return rename(path, Buffer.concat([top, Buffer.from(crypto.randomUUID())]));
-    const self = Buffer.from(`/proc/self/fd/${fd}/`);
-    // Deep directories are moved to the top, so rescan it until none remain.
-    for (let isAgain = true; isAgain;) {
-      const paths = (await readdir(self, { encoding: "buffer" })).map((name) => Buffer.concat([self, name]));
-      const directories = await removeFiles(paths);
-      for (const each of directories) await removeDirectory(each, depth + 1, top ?? self);
-      isAgain = depth === 0 && directories.length > 0;
+/** A directory between the root and the current one. */
+interface Level {
+  /** The whole path for the root. */
+  readonly name: Buffer;
+  readonly inode: string;
+  readonly pass: number;
+  offset: bigint;
+  /** Those of the last batch that are still to be removed. */
+  subdirectories: Buffer[];
+}
+
+function* walk(root: Buffer): Walk<void> {
+  const levels: Level[] = [];
+  let current: number | undefined;
+  const moveTo = (fd: number | undefined): void => {
+    if (current !== undefined) closeSync(current);
+    current = fd;
+  };
+  const enter = (name: Buffer, pass: number): void => {
+    const error = errorOf(() => moveTo(open(pathIn(current, name), constants.O_DIRECTORY)));
+    if (error) ignoreMissing(error);
+    else levels.push({ name, inode: inodeOf(current!), pass, offset: 0n, subdirectories: [] });
+  };
+  const returnTo = (parent: Level | undefined): void => {
+    moveTo(parent && open(pathIn(current, Buffer.from("..")), constants.O_DIRECTORY));
+    if (parent === undefined) return;
+    if (inodeOf(current!) !== parent.inode)
+      throw new Error(`a directory in ${String(root)} was moved during its removal`);
+    trySystemCall("lseek", current!, parent.offset, SEEK_SET);
+  };
+  try {
+    for (const name of yield* unlinkFiles(undefined, [root])) enter(name, 1);
+    for (let level = levels.at(-1); level; level = levels.at(-1)) {
+      if (level.subdirectories.length > 0) {
+        enter(level.subdirectories.pop()!, 1);
+        continue;
+      }
+      const batch = readDirectoryBatch(current!);
+      if (batch !== undefined) {
+        level.offset = batch.offset;
+        level.subdirectories = yield* unlinkFiles(current, batch.names);
+        continue;
+      }
+      levels.pop();
+      returnTo(levels.at(-1));
+      const [error] = yield { call: "rmdir", paths: [pathIn(current, level.name)] };
+      if (codeOf(error) === "ENOTEMPTY" && level.pass < passesMax) enter(level.name, level.pass + 1);
+      else ignoreMissing(error);
     }
-    await rmdir(path);
-  }).catch(ignoreMissing);
-}
-
-/**
- * Unlinks the files and returns the directories. Waits for all calls even if one fails. The paths go through a file
- * descriptor, and once the caller closes it, its number could be reused for another directory.
- */
-async function removeFiles(paths: readonly Buffer[]): Promise<readonly Buffer[]> {
-  const directories: Buffer[] = [];
-  for (let start = 0; start < paths.length; start += unlinksAtOnce) {
-    const some = paths.slice(start, start + unlinksAtOnce);
-    for (const [index, outcome] of (await Promise.allSettled(some.map(removeFile))).entries()) {
-      if (outcome.status === "rejected") throw outcome.reason;
-      if (!outcome.value) directories.push(some[index]!);
-    }
-  }
-  return directories;
-}
-
-async function withOpen(path: Buffer, flags: number, use: (fd: number) => Promise<void>): Promise<void> {
-  const file = await open(path, flags | constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  try {
-    await use(file.fd);
+  } catch (error) {
+    if (error instanceof Error)
+      error.message = error.message.replace(/\/proc\/self\/fd\/\d+/, () => `${String(root)}/**`);
+    throw error;
   } finally {
-    await file.close();
+    moveTo(undefined);
   }
+}
+
+/** Returns the names that are directories. */
+function* unlinkFiles(directory: number | undefined, names: readonly Buffer[]): Walk<Buffer[]> {
+  const paths = names.map((name) => pathIn(directory, name));
+  let errors = yield { call: "unlink", paths };
+  const refused = paths.filter((_, index) => codeOf(errors[index]) === "EPERM");
+  if (refused.length > 0) {
+    if (directory !== undefined) unprotect(directory);
+    for (const path of refused) unprotectPath(path);
+    errors = yield { call: "unlink", paths };
+  }
+  for (const error of errors) if (codeOf(error) !== "EISDIR") ignoreMissing(error);
+  return names.filter((_, index) => codeOf(errors[index]) === "EISDIR");
+}
+
+const pathIn = (directory: number | undefined, name: Buffer): Buffer =>
+  directory === undefined ? name : entryPath(directory, name);
+
+const open = (path: Buffer, flags = 0): number =>
+  openSync(path, flags | constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+
+function inodeOf(fd: number): string {
+  const { dev, ino } = fstatSync(fd, { bigint: true });
+  return `${dev}:${ino}`;
+}
+
+function unprotectPath(path: Buffer): void {
+  const info = lstatSync(path);
+  if (!info.isFile() && !info.isDirectory()) return;
+  const fd = open(path);
+  unprotect(fd);
+  closeSync(fd);
 }
 
 /** Clears the immutable and append-only flags. Errors surface when the file is removed. */
@@ -145,8 +191,16 @@ function unprotect(fd: number): void {
   arena.release();
 }
 
-const codeOf = (error: unknown) => (error as NodeJS.ErrnoException).code;
+function errorOf(act: () => void): unknown {
+  try {
+    return act();
+  } catch (error) {
+    return error;
+  }
+}
+
+const codeOf = (error: unknown) => (error as NodeJS.ErrnoException | undefined)?.code;
 
 function ignoreMissing(error: unknown): void {
-  if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTDIR") throw error;
+  if (error && codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTDIR") throw error;
 }

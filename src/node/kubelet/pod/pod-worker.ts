@@ -280,13 +280,14 @@ export class PodWorker {
 
   /**
    * Frees the disk space of a terminal pod. Waits for a pod that is about to be killed, so that no other pod is evicted
-   * in its place. Never rejects.
+   * in its place. Never rejects, and a slow removal continues in the background.
    */
   async reclaimDisk(): Promise<void> {
     const { clock } = this.#base.world;
     const waitMs = (this.#killedByMs ?? -Infinity) - clock.monotonicMs();
     if (waitMs > 0) await within(clock, waitMs, { result: this.down.then(() => this.#cleaning), late: undefined });
-    if (this.#hasObject && this.#isTerminal) await this.#reclaim();
+    if (!this.#hasObject || !this.#isTerminal) return;
+    await within(clock, evictionTimeoutMs, { result: this.#reclaim(), late: undefined });
   }
 
   get #isTerminal(): boolean {

@@ -19,6 +19,8 @@ import {
   lutimesSync,
   mkdirSync,
   openSync,
+  readdirSync,
+  rmdirSync,
   rmSync,
   symlinkSync,
   utimesSync,
@@ -210,6 +212,9 @@ function setAttributes(path: string, entry: TarEntry): void {
   }
 }
 
+/** Recursive `fs.rm` needs seconds for a deep tree, and `removeTree` needs /proc. PATH_MAX limits this recursion. */
 function remove(path: string): void {
-  rmSync(path, { recursive: true, force: true });
+  if (!lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) return rmSync(path, { force: true });
+  for (const name of readdirSync(path)) remove(`${path}/${name}`);
+  rmdirSync(path);
 }

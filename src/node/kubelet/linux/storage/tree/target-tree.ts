@@ -6,10 +6,10 @@
  * be a directory from the same pass, and no path is accepted twice in one pass.
  */
 import { Database } from "bun:sqlite";
-import { chmodSync, constants, lchownSync, linkSync, mkdirSync, openSync, rmSync, symlinkSync } from "node:fs";
+import { chmodSync, constants, lchownSync, linkSync, mkdirSync, openSync, symlinkSync } from "node:fs";
 import { AT_FDCWD } from "#lib/linux/index.ts";
 import { formats } from "#lib/base/index.ts";
-import { Arena, syncFileSystem, systemCall } from "#lib/linux/io.ts";
+import { Arena, removeUnmountedSync, syncFileSystem, systemCall } from "#lib/linux/io.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
 import { withDirectory } from "../directory-calls.ts";
 import { writeAttributes } from "./attributes.ts";
@@ -204,7 +204,7 @@ export class TargetTree implements Disposable {
   }
 
   #remove(path: string): void {
-    rmSync(this.#pathOf(path), { recursive: true, force: true });
+    removeUnmountedSync(this.#pathOf(path));
     // "0" sorts right after "/", so the range covers all paths under the directory.
     this.#records.query("DELETE FROM entries WHERE path = ?1 OR (path > ?1 || '/' AND path < ?1 || '0')").run(path);
   }
