@@ -329,12 +329,50 @@ describe("revocation", () => {
     expect((await api.call("GET", path)).code).toBe(404);
   });
 
-  test("gets no role back from a restored binding whose label it had removed", async () => {
-    const name = (await add("mal", { role: "admin" })).roles[0]!.binding;
+  test.each([
+    ["removed", {}],
+    ["changed", { "kubun.dev/user-grant": "other" }],
+  ])("gets no role back from a restored binding whose label it had %s", async (user, labels) => {
+    const name = (await add(user, { role: "admin" })).roles[0]!.binding;
     const { body: saved } = await api.call("GET", `${bindings}/${name}`);
-    await revoke("mal");
-    expect((await api.call("POST", bindings, { ...saved, metadata: { name } })).code).toBe(201);
-    expect(await codeFor(await add("mal", { role: "view" }), "secrets")).toBe(403);
+    await revoke(user);
+    expect((await api.call("POST", bindings, { ...saved, metadata: { name, labels } })).code).toBe(201);
+    expect(await codeFor(await add(user, { role: "view" }), "secrets")).toBe(403);
+  });
+
+  test("cannot block the report or other revocations with a webhook", async () => {
+    const configurations = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    const { binding } = (await add("hook")).roles[0]!;
+    await add("bystander");
+    const webhook = {
+      name: "keep.example.com",
+      clientConfig: { url: "https://127.0.0.1:1" },
+      rules: [{ apiGroups: ["*"], apiVersions: ["*"], resources: ["rolebindings"], operations: ["DELETE"] }],
+      matchConditions: [{ name: "own", expression: `request.name == "${binding}"` }],
+      sideEffects: "None",
+      admissionReviewVersions: ["v1"],
+    };
+    await api.call("POST", configurations, { metadata: { name: "keep" }, webhooks: [webhook] });
+    await until(async () => (await api.call("DELETE", `${bindings}/${binding}?dryRun=All`)).code === 500);
+    const results = [await revoke("hook"), await revoke("bystander"), await api.call("GET", "/kubun/v1/revocations")];
+    await until(() => users.failure?.includes(binding) === true);
+    await api.call("DELETE", `${configurations}/keep`);
+    expect(results).toMatchObject([
+      { failures: [expect.stringContaining(binding)], removedBindings: [], remainingBindings: [{ binding }] },
+      { failures: [] },
+      { code: 200 },
+    ]);
+    await until(async () => (await revoke("hook")).failures.length === 0);
+  });
+
+  test("leaves no binding for everyone unreported", async () => {
+    await add("ann");
+    const subjects = [{ kind: "Group", name: "system:unauthenticated" }];
+    const roleRef = { kind: "ClusterRole", name: "admin" };
+    await api.call("POST", bindings, { metadata: { name: "system:discovery" }, roleRef, subjects });
+    const { publicBindings } = await revoke("ann");
+    await api.call("DELETE", `${bindings}/system:discovery`);
+    expect(publicBindings).toEqual([{ binding: "system:discovery", role: "admin", namespace: "default" }]);
   });
 
   test("cannot use a certificate whose record a restore has lost, here or on a kubelet", async () => {

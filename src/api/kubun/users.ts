@@ -87,8 +87,12 @@ export interface RevocationResult {
   readonly deletedJoinTokens: readonly string[];
   /** Bindings that still name the user. They apply to any other credential with that name. */
   readonly remainingBindings: readonly BoundRole[];
+  /** Bindings to anonymous or to all authenticated users, except the default ones. */
+  readonly publicBindings: readonly BoundRole[];
   /** Active credentials that the user requested, directly or through another such credential. */
   readonly remainingCredentials: readonly UserCredential[];
   /** Nodes that did not confirm the revocation in time. */
   readonly unconfirmedNodes: readonly string[];
+  /** Errors of the cleanup, which the servers retry. The credentials are revoked regardless. */
+  readonly failures: readonly string[];
 }

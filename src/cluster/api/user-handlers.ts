@@ -20,7 +20,9 @@ import {
   descendantsOf,
   grantOf,
   isGrantTo,
+  isPublicBinding,
   isRevokedGrant,
+  labelPrefix,
   listBindings,
   removeGrant,
   statusOf,
@@ -53,7 +55,8 @@ export async function addUser(call: ClusterCall): Promise<Response> {
   await users.readRevocations();
   const applying = (await listBindings(client)).filter((each) => isGrantTo(name, each));
   for (const each of applying) if (isRevokedGrant(users, each)) await removeGrant(client, each);
-  const grant = role && grantOf(await createGrant(caller, { name, role, namespace, uuid: world.random.uuid() }));
+  const label = labelPrefix(users, name) + world.random.uuid();
+  const grant = role && grantOf(await createGrant(caller, { name, role, namespace, label }));
   const nowMs = world.clock.now();
   const certificate = await signCertificate(pki.ca, publicKey, {
     commonName: name,
@@ -119,27 +122,27 @@ export async function revokeUser(call: ClusterCall): Promise<Response> {
   const grants = id === null ? (await listBindings(client)).filter((each) => isGrantTo(name, each)) : [];
   const revoked = id === null ? await revokeAll(call, name, grants) : await revokeOne(call, name, id);
   const deletedJoinTokens = id === null ? await deleteTokensOf(call, name) : [];
-  const [unconfirmedNodes] = await Promise.all([
+  const [unconfirmedNodes, [reconciled], removals] = await Promise.all([
     notifyNodes(call),
-    users.reconcile(),
-    ...grants.map((each) => removeGrant(client, each)),
-  ]).catch((error: unknown) => {
-    throw conflict(
-      `the credentials are revoked, but the cleanup failed: ${errorMessage(error)}; revoke the user again`,
-    );
-  });
+    Promise.allSettled([users.reconcile()]),
+    Promise.allSettled(grants.map((each) => removeGrant(client, each))),
+  ]);
   const [records, bindings] = await Promise.all([users.list(), listBindings(client)]);
   const validity = users.validity();
   const result: RevocationResult = {
     name,
     revoked: revoked.map((each) => each.id),
-    removedBindings: grants.map(boundRoleOf),
+    removedBindings: grants.filter((_, index) => removals[index]!.status === "fulfilled").map(boundRoleOf),
     deletedJoinTokens,
     remainingBindings: bindings.filter((each) => appliesTo({ name, groups: [] }, each)).map(boundRoleOf),
+    publicBindings: bindings.filter(isPublicBinding).map(boundRoleOf),
     remainingCredentials: descendantsOf(name, records)
       .map((each) => describe(each, validity, bindings))
       .filter(({ status }) => status === "active"),
     unconfirmedNodes,
+    failures: [reconciled, ...removals].flatMap((each) =>
+      each.status === "rejected" ? errorMessage(each.reason) : [],
+    ),
   };
   return Response.json(result);
 }

@@ -45,14 +45,14 @@ interface Certificate {
 
 /** A credential's last use is written at most this often. */
 const usePeriodMs = 3_600_000;
-const retryMs = 10_000;
+export const retryMs = 10_000;
 /** etcd accepts 128 operations per transaction by default. */
 const opsMax = 100;
 
 export class CredentialRegistry {
   readonly revocations: RevocationList;
-  /** Why the last `reconcile` failed. It is retried until it succeeds. */
-  failure: string | undefined;
+  /** Why revoked grants could not be removed, by UID. */
+  readonly grantFailures = new Map<string, string>();
   readonly #options: CredentialRegistryOptions;
   readonly #records = new Map<string, CredentialRecord>();
   /** When this server last tried to record a use, by digest. */
@@ -67,6 +67,7 @@ export class CredentialRegistry {
   readonly #lock = new KeyedLock();
   readonly #stack = new DisposableStack();
   #cancelRetry: Cancel | undefined;
+  #reconcileFailure: string | undefined;
   #isRepublished = false;
 
   constructor(options: CredentialRegistryOptions) {
@@ -94,6 +95,11 @@ export class CredentialRegistry {
   stop(): void {
     this.#cancelRetry?.();
     this.#stack.dispose();
+  }
+
+  /** Why some work is unfinished. It is retried until it succeeds. */
+  get failure(): string | undefined {
+    return this.#reconcileFailure ?? this.grantFailures.values().next().value;
   }
 
   /** The records in the local replica, which may be stale. */
@@ -230,7 +236,7 @@ export class CredentialRegistry {
       const steps = [...this.#reconcilers, () => this.revocations.save(), () => this.#republish()];
       const results = await Promise.allSettled(steps.map(async (step) => step()));
       const failed = results.find((each) => each.status === "rejected");
-      this.failure = failed && errorMessage(failed.reason);
+      this.#reconcileFailure = failed && errorMessage(failed.reason);
       if (failed === undefined) return;
       if (!this.#stack.disposed)
         this.#cancelRetry = this.#options.world.clock.after(retryMs, () => this.reconcileSoon());

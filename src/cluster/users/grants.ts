@@ -14,7 +14,7 @@ import { type BoundRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
-import type { CredentialRegistry } from "./credential-registry.ts";
+import { type CredentialRegistry, retryMs } from "./credential-registry.ts";
 
 /** A RoleBinding or a ClusterRoleBinding. */
 export type Binding = Pick<RoleBinding, "metadata" | "roleRef" | "subjects">;
@@ -47,6 +47,16 @@ export const appliesTo = (
     ({ kind, name }) => (kind === "User" && name === user.name) || (kind === "Group" && user.groups.includes(name)),
   );
 
+/** Reports whether a binding other than the default ones applies to anonymous requests, or to every credential. */
+export function isPublicBinding(binding: Binding): boolean {
+  const { namespace, labels } = binding.metadata;
+  // A tenant can copy the label.
+  const isDefault =
+    (!namespace || namespace === "kube-public") && labels?.["kubernetes.io/bootstrapping"] !== undefined;
+  const anyone = { name: "system:anonymous", groups: ["system:unauthenticated", "system:authenticated"] };
+  return !isDefault && appliesTo(anyone, binding);
+}
+
 export const boundRoleOf = ({ metadata, roleRef }: Binding): BoundRole => ({
   role: roleRef.name,
   namespace: metadata.namespace ?? "",
@@ -64,11 +74,11 @@ export async function createGrant(
     name,
     role,
     namespace,
-    uuid,
-  }: { readonly name: string; readonly role: UserRole; readonly namespace: string | undefined; readonly uuid: string },
+    label,
+  }: { readonly name: string; readonly role: UserRole; readonly namespace: string | undefined; readonly label: string },
 ): Promise<Binding> {
   const wanted: Binding = {
-    metadata: { name: bindingName(name, role), ...(namespace && { namespace }), labels: { [grantLabel]: uuid } },
+    metadata: { name: bindingName(name, role), ...(namespace && { namespace }), labels: { [grantLabel]: label } },
     roleRef: { apiGroup, kind: "ClusterRole", name: role },
     subjects: [{ apiGroup, kind: "User", name }],
   };
@@ -96,38 +106,69 @@ export async function removeGrant(client: Client, binding: Binding): Promise<voi
   }
 }
 
-/** A binding whose label was removed counts as revoked if its user ever was. */
+/** A label begins with the time of the user's last revocation, which the user could not know in advance. */
+export const labelPrefix = (registry: CredentialRegistry, user: string): string =>
+  `${registry.revocations.revokedUsers.get(user) ?? 0}.`;
+
+/** A binding whose label was removed or replaced counts as revoked if its user ever was. */
 export function isRevokedGrant(registry: CredentialRegistry, binding: Binding): boolean {
-  const grant = grantOf(binding);
-  if (grant !== undefined) return registry.isRevoked(grant);
+  if (registry.isRevoked(grantOf(binding) ?? "")) return true;
   const user = /^kubun:user:(.+):[a-z-]+$/.exec(binding.metadata.name!)?.[1];
-  return user !== undefined && isGrantTo(user, binding) && registry.revocations.revokedUsers.has(user);
+  if (user === undefined || !isGrantTo(user, binding) || !registry.revocations.revokedUsers.has(user)) return false;
+  return !binding.metadata.labels?.[grantLabel]?.startsWith(labelPrefix(registry, user));
 }
 
-/** Removes revoked grants whenever they appear. Watches nothing until a user is revoked. */
+/**
+ * Removes revoked grants whenever they appear. Watches nothing until a user is revoked. It works in the background,
+ * because a webhook can delay or reject a deletion, and must not hold up other revocations.
+ */
 export function removeRevokedGrants(world: World, client: Client, registry: CredentialRegistry): Cancel {
   const informers = resources.map((resource) => createInformer({ client, world, resource }));
-  for (const informer of informers) {
-    informer.subscribe(({ type, object }) => {
-      if (type !== "deleted" && isRevokedGrant(registry, object)) registry.reconcileSoon();
-    });
-  }
-  const cancel = registry.onReconcile(async () => {
-    if (registry.revocations.revokedUsers.size === 0) return;
-    for (const informer of informers) informer.start();
-    const revoked = informers
-      .flatMap((informer) => [...informer.list()])
-      .filter((each) => isRevokedGrant(registry, each));
-    // Concurrently, so that one failure does not spare the others.
-    await Promise.all(
-      revoked.map(async (binding) => {
+  const pending = new Set<string>();
+  let cancelRetry: Cancel | undefined;
+  let isStopped = false;
+
+  async function remove(binding: Binding): Promise<void> {
+    const uid = binding.metadata.uid!;
+    if (pending.has(uid) || !isRevokedGrant(registry, binding)) return;
+    pending.add(uid);
+    try {
+      // The label may refer to a revocation that this server has not seen yet.
+      await registry.readRevocations();
+      if (isRevokedGrant(registry, binding)) {
         await removeGrant(client, binding);
         world.log.info("removed a binding of a revoked user", nameOf(binding));
-      }),
-    );
-  });
+      }
+      registry.grantFailures.delete(uid);
+    } catch (error) {
+      registry.grantFailures.set(uid, errorMessage(error));
+      if (!isStopped) cancelRetry ??= world.clock.after(retryMs, removeAll);
+    }
+    pending.delete(uid);
+  }
+
+  function removeAll(): void {
+    cancelRetry?.();
+    cancelRetry = undefined;
+    if (registry.revocations.revokedUsers.size === 0) return;
+    for (const informer of informers) informer.start();
+    const revoked = informers.flatMap((each) => [...each.list()]).filter((each) => isRevokedGrant(registry, each));
+    for (const uid of registry.grantFailures.keys()) {
+      if (!revoked.some(({ metadata }) => metadata.uid === uid)) registry.grantFailures.delete(uid);
+    }
+    for (const binding of revoked) void remove(binding);
+  }
+
+  for (const informer of informers) {
+    informer.subscribe(({ type, object }) => {
+      if (type !== "deleted") void remove(object);
+    });
+  }
+  const cancel = registry.onReconcile(removeAll);
   return () => {
+    isStopped = true;
     cancel();
+    cancelRetry?.();
     for (const informer of informers) informer.stop();
   };
 }

@@ -14,5 +14,7 @@ export const userEnglish = {
     `${name} is revoked. ServiceAccount tokens and Secrets that the user obtained stay valid.`,
   unconfirmedNodes: "Nodes that apply it when they reconnect:",
   remainingCredentials: "Valid credentials that the user requested:",
+  cleanupFailures: "The cleanup failed:",
+  publicBindings: "Bindings that apply to everyone:",
   remainingBindings: "Bindings that still name the user:",
 };

@@ -16,5 +16,7 @@ export const userKorean: typeof userEnglish = {
     `${name} 사용자의 자격 증명을 폐기했습니다. 이 사용자가 얻은 ServiceAccount 토큰과 Secret은 계속 유효합니다.`,
   unconfirmedNodes: "다시 연결될 때 적용하는 노드:",
   remainingCredentials: "이 사용자가 요청한 유효한 자격 증명:",
+  cleanupFailures: "정리에 실패했습니다:",
+  publicBindings: "모든 사용자에게 적용되는 바인딩:",
   remainingBindings: "이 사용자를 아직 참조하는 바인딩:",
 };

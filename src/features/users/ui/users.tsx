@@ -55,11 +55,14 @@ export function Users() {
   );
 }
 
-function Outcome({ name, unconfirmedNodes, remainingCredentials, remainingBindings }: RevocationResult) {
+function Outcome(result: RevocationResult) {
+  const { name, failures, unconfirmedNodes, remainingCredentials, remainingBindings, publicBindings } = result;
   const remainders = [
+    { label: t.cleanupFailures, names: failures },
     { label: t.unconfirmedNodes, names: unconfirmedNodes },
     { label: t.remainingCredentials, names: remainingCredentials.map((each) => each.name) },
     { label: t.remainingBindings, names: remainingBindings.map((each) => qualified(each.binding, each.namespace)) },
+    { label: t.publicBindings, names: publicBindings.map((each) => qualified(each.binding, each.namespace)) },
   ].filter(({ names }) => names.length > 0);
   return (
     <Notice tone={remainders.length > 0 ? "busy" : "good"}>

@@ -18,7 +18,7 @@ const syntax = defineCommand(
 
 export const userRevokeCommand = syntax.runs(revokeUser);
 
-async function revokeUser(io: Io, name: string, options: OptionsOf<typeof syntax>): Promise<void> {
+async function revokeUser(io: Io, name: string, options: OptionsOf<typeof syntax>): Promise<number> {
   const { id, output } = options;
   if (options.namespace !== undefined) {
     throw new UsageError(
@@ -29,6 +29,8 @@ async function revokeUser(io: Io, name: string, options: OptionsOf<typeof syntax
   const result = await requestJson<RevocationResult>(io, options, "DELETE", `${usersPath}?${query.toString()}`);
   io.out(isDataFormat(output) ? formatData(result, output) : `${changesOf(result).join("\n")}\n`);
   io.error(`${remaindersOf(result).join("\n")}\n`);
+  for (const failure of result.failures) io.error(`error: ${failure}; fix the cause, and revoke the user again\n`);
+  return result.failures.length > 0 ? 1 : 0;
 }
 
 const changesOf = ({ name, revoked, removedBindings, deletedJoinTokens }: RevocationResult): readonly string[] => [
@@ -41,6 +43,7 @@ const remaindersOf = ({
   name,
   unconfirmedNodes,
   remainingBindings,
+  publicBindings,
   remainingCredentials,
 }: RevocationResult): readonly string[] => [
   ...unconfirmedNodes.map(
@@ -54,5 +57,10 @@ const remaindersOf = ({
   ...remainingBindings.map(
     (each) => `The binding ${each.binding} still grants ${formatRole(each)} to any other credential named ${name}.`,
   ),
-  `ServiceAccount tokens and Secrets that ${name} could obtain stay valid, and the user's workloads keep running.`,
+  ...publicBindings.map(
+    (each) =>
+      `Warning: the binding ${each.binding} grants ${formatRole(each)} to anonymous or all authenticated users. ` +
+      "Delete it unless that is intended.",
+  ),
+  `ServiceAccount tokens and Secrets that ${name} could obtain stay valid. Bindings and workloads that the user created remain.`,
 ];
