@@ -90,6 +90,12 @@ describe("a start that can succeed", () => {
       expect(statSync(directory).mode & 0o777).toBe(0o775);
     },
   );
+  test.each(["key", "key.new"])("accepts kubelet-server.%s, the first file of an interrupted join", async (suffix) => {
+    const directory = testFolder();
+    mkdirSync(join(directory, "pki"));
+    writeFileSync(join(directory, `pki/kubelet-server.${suffix}`), "");
+    expect(await check(directory)).toMatchObject({ isFirstStart: false });
+  });
   test("is a first start if there are only unrelated files", async () => {
     const directory = testFolder();
     const foreign = ["backups/taxes.tar", "films", "history/2019"].map((name) => join(directory, name));

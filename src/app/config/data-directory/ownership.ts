@@ -89,6 +89,8 @@ const tracesOfNode = [
   "node.json.new",
   "node.json.part",
   "member/lock",
+  "pki/kubelet-server.key",
+  "pki/kubelet-server.key.new",
   "pki/kubelet.key",
   "pki/kubelet-client-ca.key",
   "runtime/images/records",
