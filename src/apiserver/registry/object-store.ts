@@ -23,6 +23,7 @@ import {
 } from "#api/index.ts";
 import { equalJson, KeyedLock, type DeepReadonly } from "#lib/base/index.ts";
 import {
+  requestSizeMaxBytes,
   txnAsLeader,
   type Compare,
   type LeaderKey,
@@ -115,7 +116,7 @@ export type Change = (current: DeepReadonly<KubeObject>, bytes: number) => KubeO
 /** Larger objects are stored without managedFields. Leaves room for the rest of the transaction. */
 const ownedBytesMax = storeValueBytesMax - 64 * 1024;
 /** Leaves room for the fields that a deletion adds. Otherwise an object with a finalizer could never be deleted. */
-const liveBytesMax = storeValueBytesMax - 16 * 1024;
+const liveBytesMax = requestSizeMaxBytes - 16 * 1024;
 const conflictTriesMax = 20;
 const claimTriesMax = 64;
 
@@ -438,8 +439,7 @@ export class ObjectStore {
     if (value.length > ownedBytesMax && object.metadata.managedFields && write.manager !== undefined) {
       return this.#encode(definition, withoutOwners(object), write);
     }
-    if (value.length > liveBytesMax && !object.metadata.deletionTimestamp)
-      throw requestEntityTooLarge(storeValueBytesMax);
+    if (value.length > liveBytesMax && !object.metadata.deletionTimestamp) throw requestEntityTooLarge(liveBytesMax);
     return { value, returned: definition.custom && stored !== object ? encodeStored(object) : value };
   }
 
