@@ -48,7 +48,7 @@ describe("certs rotate --authority", () => {
   });
   const rotate = (states: object[], trouble?: string, flags = "") =>
     run(`certs rotate --authority ca${flags}`, {
-      "GET upgrade": [{ nodes: [{ name: "m2", trouble }] }],
+      "GET upgrade": [{ nodes: [{ name: "m2", role: "worker", trouble }] }],
       "GET nodes": states,
     });
 
