@@ -11,7 +11,7 @@ import { requestKubeconfig } from "./request-kubeconfig.ts";
 
 const syntax = defineCommand(
   "add <name>",
-  "grant a role to a person or CI job, and print a kubeconfig",
+  "grant a role to a user, and print a kubeconfig",
   "Bind a role to a user, and print a kubeconfig with a new client certificate. The role applies to the namespace " +
     "given with -n, or else to the whole cluster. Run it again to add a role or to renew the kubeconfig.",
 )

@@ -5,7 +5,7 @@ import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 
-const syntax = defineCommand("list", "list user credentials with their roles, expiry and last use")
+const syntax = defineCommand("list", "list user credentials, their roles and their last use")
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent user list");
