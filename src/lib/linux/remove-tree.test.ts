@@ -26,7 +26,8 @@ test.each(variants)(
 // `fs.rm` needs minutes for this depth.
 test.each(variants)("%s removes a tree that is 8,000 levels deep and 2,000 directories wide", async (_, remove) => {
   const folder = testFolder("/dev/shm");
-  const [tree, next] = [join(folder, "tree"), join(folder, "next")];
+  const tree = join(folder, "tree");
+  const next = join(folder, "next");
   for (let index = 0; index < 2_000; index++) mkdirSync(join(tree, String(index)), { recursive: true });
   for (let round = 0; round < 80; round++) {
     const bottom = next + "/a".repeat(99);
