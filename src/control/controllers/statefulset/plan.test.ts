@@ -106,6 +106,7 @@ describe("in parallel", () => {
     ["ooN", ""],
     // Pods that are not available do not count for maxUnavailable.
     ["oOn", "-1"],
+    ["Ooo", "-0"],
     ["OOO", "-2 -1 -0"],
   ])("%s → %s", (pods, expected) => expect(next(pods, parallel)).toBe(expected));
 
@@ -127,6 +128,15 @@ test("pods below the partition keep their revision, also after a loss", () => {
 
 test("with OnDelete, only the user replaces pods", () => {
   expect(next("ooo", { updateStrategy: { type: "OnDelete" } })).toBe("");
+  const statefulSet = setOf({ updateStrategy: { type: "OnDelete" } });
+  const { status } = planStatefulSet({
+    statefulSet,
+    pods: podsOf("nnn"),
+    current: old,
+    update: present,
+    nowMs: startMs,
+  });
+  expect(status.currentRevision).toBe("db-new");
 });
 
 test("ordinals can start at any number", () => {

@@ -122,7 +122,7 @@ function planUpdate(facts: StatefulSetFacts, members: ReadonlyMap<number, Pod>):
   for (const [ordinal, pod] of [...members].sort(([a], [b]) => b - a)) {
     if (ordinal < startOf(statefulSet) + partitionOf(statefulSet)) break;
     if (isTerminating(pod) || isPodTerminal(pod) || revisionOf(pod) === update.metadata.name) continue;
-    if (isAvailable(facts, pod) && --budget < 0) break;
+    if (isAvailable(facts, pod) && --budget < 0) continue;
     remove.push(pod);
   }
   return remove;
@@ -136,9 +136,7 @@ function planStatus(facts: StatefulSetFacts): StatefulSetStatus {
   const readyReplicas = pods.filter(isPodReady).length;
   const updatedReplicas = countOf(update);
   const all = replicasOf(statefulSet);
-  const isRolledOut =
-    statefulSet.spec?.updateStrategy?.type !== "OnDelete" &&
-    [pods.length, readyReplicas, updatedReplicas].every((each) => each === all);
+  const isRolledOut = [pods.length, readyReplicas, updatedReplicas].every((each) => each === all);
   const { collisionCount = 0, conditions } = statefulSet.status ?? {};
   return {
     observedGeneration: statefulSet.metadata.generation,
