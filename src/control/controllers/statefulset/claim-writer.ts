@@ -10,7 +10,6 @@ import {
   type InformerSet,
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { isPodTerminal } from "../shared/pods.ts";
 import { claimsOf, ordinalOf, ownersOfClaim, replicasOf, startOf } from "./members.ts";
 
 const { persistentVolumeClaims: claimResource } = resourceReferences;
@@ -54,7 +53,6 @@ export class ClaimWriter {
 
   /** Sets the owner references that implement `persistentVolumeClaimRetentionPolicy`. */
   async updateOwners(statefulSet: StatefulSet, pod: Pod): Promise<void> {
-    if (isPodTerminal(pod)) return;
     const ordinal = ordinalOf(statefulSet, pod)!;
     const isSurplus = ordinal < startOf(statefulSet) || ordinal >= startOf(statefulSet) + replicasOf(statefulSet);
     for (const wanted of claimsOf(statefulSet, ordinal).values()) {

@@ -1,6 +1,6 @@
 /** The StatefulSet controller, which maintains pods with stable names and their own PersistentVolumeClaims. */
 import type { StatefulSet } from "#api/types/apps.v1.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
@@ -13,7 +13,11 @@ import { ClaimWriter } from "./claim-writer.ts";
 import { identityLabels, ordinalOf } from "./members.ts";
 import { planStatefulSet } from "./plan.ts";
 
-const { statefulSets: statefulSetResource, pods: podResource } = resourceReferences;
+const {
+  statefulSets: statefulSetResource,
+  pods: podResource,
+  persistentVolumeClaims: claimResource,
+} = resourceReferences;
 
 /** Polling interval while a PVC that was deleted with an earlier pod blocks the creation of its replacement. */
 const claimWaitMs = 500;
@@ -53,7 +57,10 @@ export const statefulSetController = defineController({
     /** Adds what an adopted pod may be missing: its name and ordinal labels, and its PVCs. */
     async function completeMember(key: string, statefulSet: StatefulSet, pod: Pod): Promise<void> {
       const { name = "", namespace, labels } = pod.metadata;
-      if (pod.metadata.deletionTimestamp || statefulSet.metadata.deletionTimestamp) return;
+      if (statefulSet.metadata.deletionTimestamp) return;
+      // A scale-down can be undone until the pod is gone, which must save its PVCs.
+      await claims.updateOwners(statefulSet, pod);
+      if (pod.metadata.deletionTimestamp) return;
       const identity = identityLabels(name, ordinalOf(statefulSet, pod)!);
       if (Object.entries(identity).some(([label, value]) => labels?.[label] !== value)) {
         const patch = { metadata: { labels: identity } };
@@ -61,11 +68,16 @@ export const statefulSetController = defineController({
         podControl.written.wrote(key, changed.metadata.resourceVersion);
       }
       if (pod.status?.phase === "Pending" && !pod.spec?.nodeName) await claims.create(statefulSet, pod);
-      await claims.updateOwners(statefulSet, pod);
     }
 
+    /** The scale-down may have been undone before the informer saw that a pod owns the PVC. */
+    const keysForClaim = ({ metadata: { namespace, ownerReferences = [] } }: PersistentVolumeClaim): string[] =>
+      ownerReferences
+        .filter(({ kind }) => kind === "Pod")
+        .map(({ name }) => `${namespace}/${name.replace(/-\d+$/, "")}`);
+
     return {
-      watches: [watch(pods, ownedPods.keysFor)],
+      watches: [watch(pods, ownedPods.keysFor), watch(informers.informer(claimResource), keysForClaim)],
       memories: [podControl.written, history],
       async reconcile(statefulSet, key) {
         const members = await ownedPods.of(key, statefulSet);

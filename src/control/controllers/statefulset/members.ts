@@ -61,7 +61,7 @@ export function identityLabels(name: string, ordinal: number): Record<string, st
 export function claimsOf(statefulSet: StatefulSet, ordinal: number): ReadonlyMap<string, PersistentVolumeClaim> {
   const { metadata, spec } = statefulSet;
   const claims = (spec?.volumeClaimTemplates ?? []).map((template): [string, PersistentVolumeClaim] => {
-    const { name, labels, annotations } = template.metadata;
+    const { name, labels, annotations, finalizers, ownerReferences } = template.metadata;
     return [
       name!,
       {
@@ -72,6 +72,8 @@ export function claimsOf(statefulSet: StatefulSet, ordinal: number): ReadonlyMap
           namespace: metadata.namespace,
           labels: { ...labels, ...spec?.selector.matchLabels },
           ...(annotations ? { annotations } : {}),
+          ...(finalizers ? { finalizers } : {}),
+          ...(ownerReferences ? { ownerReferences } : {}),
         },
         spec: cloneJson(template.spec),
       },
