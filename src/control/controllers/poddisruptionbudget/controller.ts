@@ -3,13 +3,14 @@ import { controllerOf, selectorFromLabelSelector } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
-import { getKey } from "#lib/base/index.ts";
-import { defineController, watch } from "../controller.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { defineController, eventPermission, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { planBudget } from "./plan.ts";
+import { createScaleReader } from "./desired-scale.ts";
+import { type BudgetPlan, needsScale, planBudget, planFailure } from "./plan.ts";
 
 const { podDisruptionBudgets: budgetResource, pods: podResource } = resourceReferences;
 
@@ -20,42 +21,30 @@ export const disruptionController = defineController({
   permissions: [
     { apiGroups: ["policy"], resources: ["poddisruptionbudgets"], verbs: ["get", "list", "watch"] },
     { apiGroups: ["policy"], resources: ["poddisruptionbudgets/status"], verbs: ["update"] },
+    { apiGroups: ["*"], resources: ["*/scale"], verbs: ["get"] },
+    eventPermission,
   ],
-  setUp({ client, world, informers }, budgets) {
+  setUp(context, budgets) {
+    const { client, world, informers, recorder } = context;
     const pods = indexPods(informers.informer(podResource));
     const selections = createPodSelections(budgets, pods, selectorOf);
     const throttle = new Throttle(world.clock, podsPerMsCounted);
-    const scalable = {
-      ReplicaSet: informers.informer(resourceReferences.replicaSets),
-      ReplicationController: informers.informer(resourceReferences.replicationControllers),
-      StatefulSet: informers.informer(resourceReferences.statefulSets),
-    };
-    const deployments = informers.informer(resourceReferences.deployments);
+    const readScale = createScaleReader(context);
     const written = createOwnWrites(budgets);
 
-    /**
-     * Returns the total `spec.replicas` of the pods' controllers. A pod that has no controller, or an unknown
-     * controller, counts as one replica.
-     */
-    function wantedBy(selected: readonly Pod[]): number {
-      const wanted = new Map<string, number>();
-      let others = 0;
-      for (const pod of selected) {
-        const owner = controllerOf(pod);
-        const { namespace } = pod.metadata;
-        const known = owner && getKey(scalable, owner.kind)?.get(`${namespace}/${owner.name}`);
-        if (!known) {
-          others += 1;
-          continue;
-        }
-        // Prefer the Deployment's replica count, because during a rollout the counts of its ReplicaSets add up to more
-        // than that.
-        const above = controllerOf(known);
-        const deployment = above?.kind === "Deployment" ? deployments.get(`${namespace}/${above.name}`) : undefined;
-        const { metadata, spec } = deployment ?? known;
-        wanted.set(metadata.uid!, spec?.replicas ?? 1);
+    async function plan(budget: PodDisruptionBudget, selected: readonly Pod[]): Promise<BudgetPlan> {
+      const facts = { budget, pods: selected, nowMs: world.clock.now() };
+      if (!needsScale(budget)) return planBudget({ ...facts, wanted: 0 });
+      const warn = (reason: string, message: string) => recorder.event(budget, { type: "Warning", reason, message });
+      if (selected.some((pod) => !controllerOf(pod))) {
+        warn("UnmanagedPods", "Some selected pods have no controller. Set minAvailable to an integer to count them.");
       }
-      return others + [...wanted.values()].reduce((sum, each) => sum + each, 0);
+      try {
+        return planBudget({ ...facts, wanted: await readScale(budget.metadata.namespace!, selected) });
+      } catch (error) {
+        warn("CalculateExpectedPodCountFailed", errorMessage(error));
+        return planFailure(facts, errorMessage(error));
+      }
     }
 
     return {
@@ -67,8 +56,7 @@ export const disruptionController = defineController({
         if (waitMs > 0) return { requeueAfterMs: waitMs };
         const selected = selections.podsOf(key);
         throttle.ran(key, selected.length);
-        const facts = { budget, pods: selected, wanted: wantedBy(selected), nowMs: world.clock.now() };
-        const { status, requeueAfterMs } = planBudget(facts);
+        const { status, requeueAfterMs } = await plan(budget, selected);
         written.wrote(key, (await writeStatus(client, budgetResource, budget, status))?.metadata.resourceVersion);
         return { requeueAfterMs };
       },

@@ -7,6 +7,8 @@ import { isPodActive, isPodReady } from "../shared/pods.ts";
 /** An evicted pod that has not been deleted within this time counts as healthy again. */
 const evictionMs = 2 * 60_000;
 
+const retryMs = 10_000;
+
 export interface BudgetFacts {
   readonly budget: PodDisruptionBudget;
   readonly pods: readonly Pod[];
@@ -17,8 +19,26 @@ export interface BudgetFacts {
 
 export interface BudgetPlan {
   readonly status: PodDisruptionBudgetStatus;
-  /** Time until the next `disruptedPods` entry expires. */
+  /** Time until the next `disruptedPods` entry expires, or until a retry. */
   readonly requeueAfterMs?: number;
+}
+
+export const needsScale = ({ spec }: PodDisruptionBudget): boolean =>
+  spec?.maxUnavailable !== undefined || typeof spec?.minAvailable === "string";
+
+/** Allows no disruption while the desired number of pods is unknown. */
+export function planFailure({ budget, nowMs }: Pick<BudgetFacts, "budget" | "nowMs">, message: string): BudgetPlan {
+  const { status } = budget;
+  const condition = {
+    type: "DisruptionAllowed",
+    status: "False" as const,
+    reason: "SyncFailed",
+    message,
+    observedGeneration: status?.observedGeneration,
+    lastTransitionTime: formatTime(nowMs),
+  };
+  const conditions = setCondition(status?.conditions, condition, formatTime(nowMs));
+  return { status: { ...status, disruptionsAllowed: 0, conditions }, requeueAfterMs: retryMs };
 }
 
 export function planBudget({ budget, pods, wanted, nowMs }: BudgetFacts): BudgetPlan {
