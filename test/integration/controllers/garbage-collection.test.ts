@@ -277,6 +277,28 @@ describe("the namespace controller", () => {
     expect(await api.names(secrets)).toEqual(["foreign"]);
   });
 
+  test("makes less than a request per second while it is stuck, and checks every kind before it finishes", async () => {
+    const controller = await start();
+    await api.add(configMaps, { metadata: { namespace, name: "stuck", ...held } });
+    await remove();
+    let requests = 0;
+    controller.intercept = () => requests++;
+    for (let elapsedMs = 0; elapsedMs < 600_000;) {
+      const delayMs = (await controller.reconcile(namespace))!.requeueAfterMs!;
+      await controller.world.advance(delayMs);
+      elapsedMs += delayMs;
+      expect(requests).toBeLessThan(600);
+    }
+    await api.client.patch(
+      configMaps,
+      { namespace, name: "stuck" },
+      { metadata: { finalizers: null } },
+      { type: "merge" },
+    );
+    await controller.reconcile(namespace);
+    expect(controller.writes).toEqual(expect.arrayContaining(["DELETE secrets", "PUT namespaces/shop/finalize"]));
+  });
+
   test("deletes objects singly without deletecollection, and waits for a stale API group", async () => {
     const controller = await start();
     const resources = [
@@ -377,12 +399,21 @@ describe("the pod garbage collector", () => {
     await api.patch(nodes, "m1", {
       spec: { taints: ["other", outOfServiceTaint].map((key) => ({ key, effect: "NoExecute" })) },
     });
-    expect(await collector.settle()).toEqual(["DELETE pods/first"]);
+    expect(await collector.settle()).toEqual(["PUT pods/first/status", "DELETE pods/first"]);
     await api.add(pods, podOf("running", []));
     expect(await collector.sync()).toEqual([]);
     await api.add(pods, podOf("second", [], { metadata: terminating }));
     await collector.settle();
     expect(await api.names(pods)).toEqual(["running"]);
+  });
+
+  test("fails a terminating pod that was never scheduled, so that its Job can count it", async () => {
+    await api.add(
+      pods,
+      podOf("pending", [], { metadata: { ...held, ...terminating }, spec: { nodeName: "" }, status: {} }),
+    );
+    await new Stepper(api, podGarbageCollector).settle();
+    expect((await api.get(pods, "pending")).status!.phase).toBe("Failed");
   });
 
   test("deletes finished pods beyond the threshold, but never a successor with the same name", async () => {

@@ -16,8 +16,9 @@ import { namespaceFinalizer, planNamespace, type Remainder } from "./plan.ts";
 
 const { namespaces: namespaceResource, pods: podResource } = resourceReferences;
 
-/** Polling interval for remaining content. Only pod deletions are watched. */
-const pollMs = 500;
+/** Remaining content is polled, because only pod deletions are watched. The interval grows with the time waited. */
+const pollMsMin = 500;
+const pollMsPerKind = 4_000;
 /** Maximum kinds deleted concurrently. */
 const parallelMax = 8;
 
@@ -34,18 +35,37 @@ export const namespaceController = defineController({
     const pods = informers.informer(podResource);
     const isTerminating = (name: string) => namespaces.get(name)?.metadata.deletionTimestamp !== undefined;
     const keysForPod = ({ metadata: { namespace } }: Pod) => (namespace && isTerminating(namespace) ? [namespace] : []);
+    /** A namespace that is stuck costs requests only for the kinds that still have objects. */
+    const deletions = new Map<string, { readonly startMs: number; readonly emptied: Set<string> }>();
     return {
       watches: [watch(pods, keysForPod)],
+      memories: [{ forget: (name) => void deletions.delete(name) }],
       async reconcile(namespace, name) {
         if (!namespace.metadata.deletionTimestamp || !hasFinalizer(namespace)) return;
         // Run discovery every time, or objects of a newly added kind would outlive their namespace.
         const { resources, stale } = await discoverResources(client);
         const discoveryErrors = stale.map((each) => `${each}: stale GroupVersion discovery: ${each}`);
-        const deleted = await deleteContent(client, resources, name);
-        const plan = planNamespace({ namespace, ...deleted, discoveryErrors, nowMs: world.clock.now() });
-        if (plan.finalize) return finalize(client, namespace);
-        await writeConditions(client, namespace, plan.conditions);
-        return { requeueAfterMs: pollMs };
+        const nowMs = world.clock.monotonicMs();
+        const { startMs, emptied } = deletions.getOrInsert(name, { startMs: nowMs, emptied: new Set() });
+        for (;;) {
+          const isComplete = emptied.size === 0;
+          const deleted = await deleteContent(
+            client,
+            resources.filter((each) => !emptied.has(nameOf(each))),
+            name,
+          );
+          const plan = planNamespace({ namespace, ...deleted, discoveryErrors, nowMs: world.clock.now() });
+          if (plan.finalize) {
+            if (isComplete) return finalize(client, namespace);
+            // A request that began before the deletion may have created an object since.
+            emptied.clear();
+            continue;
+          }
+          for (const { resource, count } of deleted.remainders) if (count === 0) emptied.add(resource);
+          await writeConditions(client, namespace, plan.conditions);
+          const kinds = deleted.remainders.filter(({ count }) => count > 0).length + deleted.contentErrors.length;
+          return { requeueAfterMs: Math.max(pollMsMin, Math.min((nowMs - startMs) / 4, (kinds + 1) * pollMsPerKind)) };
+        }
       },
     };
   },
@@ -91,8 +111,10 @@ async function deleteAll(client: Client, resource: DiscoveredResource, namespace
   for (const name of items.flatMap((each) => each.metadata.finalizers ?? [])) {
     finalizers.set(name, (finalizers.get(name) ?? 0) + 1);
   }
-  return { resource: `${resource.plural}.${resource.group}`, count: items.length, finalizers };
+  return { resource: nameOf(resource), count: items.length, finalizers };
 }
+
+const nameOf = ({ plural, group }: DiscoveredResource): string => `${plural}.${group}`;
 
 async function finalize(client: Client, namespace: Namespace): Promise<void> {
   const finalizers = (namespace.spec?.finalizers ?? []).filter((each) => each !== namespaceFinalizer);

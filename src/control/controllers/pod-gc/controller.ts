@@ -88,12 +88,16 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
     return missing;
   }
 
+  function markFailed(pod: Pod, message: string | undefined): Promise<Pod> {
+    const phase = "Failed";
+    if (message)
+      return disruptPod(client, pod, { reason: "DeletionByPodGC", message, nowMs: world.clock.now(), phase });
+    return client.update(podResource, { ...pod, status: { ...pod.status, phase } }, { subresource: "status" });
+  }
+
   async function remove(pod: Pod, disruption?: string): Promise<void> {
-    if (disruption && !isPodTerminal(pod)) {
-      const nowMs = world.clock.now();
-      const failed = { reason: "DeletionByPodGC", message: disruption, nowMs, phase: "Failed" } as const;
-      if ((await unlessChanged(disruptPod(client, pod, failed))) === undefined) return;
-    }
+    // A Job may keep its finalizer on a pod until the phase is terminal.
+    if (!isPodTerminal(pod) && (await unlessChanged(markFailed(pod, disruption))) === undefined) return;
     await deleteObject(client, podResource, pod, { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
   }
 
