@@ -94,6 +94,15 @@ describe("the binder", () => {
       ['Warning VolumeMismatch c: Cannot bind to requested volume "v": requested PV is too small'],
     ],
     ["a volume of another class", { spec: { storageClassName: "manual" } }, {}, [none]],
+    ["a reserved volume that is too small", {}, { spec: { ...reservedFor("c"), capacity: { storage: "1" } } }, [none]],
+    ["a reserved block volume", {}, { spec: { ...reservedFor("c"), volumeMode: "Block" } }, [none]],
+    ["a reserved read-only volume", {}, { spec: { ...reservedFor("c"), accessModes: ["ReadOnlyMany"] } }, [none]],
+    [
+      "a claim whose class does not exist",
+      { spec: { storageClassName: "longhorn" } },
+      {},
+      ['Warning ProvisioningFailed c: storageclass.storage.k8s.io "longhorn" not found'],
+    ],
     ["an incomplete copy", {}, { metadata: copying("localVolumes/a") }, []],
     ["a terminating claim", { metadata: terminating }, {}, []],
     [
@@ -111,6 +120,14 @@ describe("the binder", () => {
     expect([await binder.settle(), binder.events]).toEqual([[], events]);
   });
 
+  test("takes no free volume after the scheduler has asked for a new one", async () => {
+    await addClass("late", { volumeBindingMode: "WaitForFirstConsumer" });
+    const spec = { storageClassName: "late" };
+    await api.add(claims, claimOf("c", { metadata: { annotations: { [selectedNodeAnnotation]: "m2" } }, spec }));
+    await addFree({ spec });
+    expect(await new Stepper(api, claimBinder).settle()).toEqual(["PUT persistentvolumeclaims/c"]);
+  });
+
   test("keeps a binding whose volume changes, and reports a lost volume", async () => {
     await addClass("late", { volumeBindingMode: "WaitForFirstConsumer" });
     await api.add(claims, claimOf("c", { spec: { storageClassName: "late" } }));
@@ -122,7 +139,7 @@ describe("the binder", () => {
     await api.patch(volumes, "v", { spec: { claimRef: null, capacity: { storage: "1" } } });
     expect(await binder.settle()).toEqual(["PUT persistentvolumes/v"]);
     await api.remove(volumes, "v");
-    await binder.reconcile("default/c");
+    await binder.settle();
     expect((await api.get(claims, "c")).status!.phase).toBe("Lost");
     expect(binder.events).toEqual([
       "Warning ClaimLost c: Bound claim has lost its PersistentVolume. Data on the volume is lost!",

@@ -142,6 +142,7 @@ export function newLocalVolume(
       storageClassName:
         metadata.annotations?.["volume.beta.kubernetes.io/storage-class"] ?? spec!.storageClassName ?? "",
       volumeMode: spec!.volumeMode,
+      ...(spec!.volumeAttributesClassName && { volumeAttributesClassName: spec!.volumeAttributesClassName }),
     },
   };
 }

@@ -96,7 +96,7 @@ export const claimBinder = defineController({
       if (!volume) {
         // A volume that the user named may still be created. A previously bound volume has been lost, along with its
         // data.
-        if (claim.status?.phase !== "Bound") return setStatus(claim, { phase: "Pending" });
+        if (claim.status?.phase !== "Bound") return;
         const message = "Bound claim has lost its PersistentVolume. Data on the volume is lost!";
         recorder.event(claim, { type: "Warning", reason: "ClaimLost", message });
         return setStatus(claim, { phase: "Lost" });
@@ -113,6 +113,10 @@ export const claimBinder = defineController({
     }
 
     async function requestVolume(claim: PersistentVolumeClaim, provisioner: string | undefined): Promise<void> {
+      if (!provisioner && classNameOf(claim) !== "") {
+        const message = `storageclass.storage.k8s.io "${classNameOf(claim)}" not found`;
+        return recorder.event(claim, { type: "Warning", reason: "ProvisioningFailed", message });
+      }
       if (!provisioner || provisioner === noProvisioner) {
         const message = "no persistent volumes available for this claim and no storage class is set";
         return report(claim, "FailedBinding", message);
@@ -156,12 +160,10 @@ export const claimBinder = defineController({
           return undefined;
         }
         const storageClass = classes.get(classNameOf(claim));
-        const isWaiting =
-          storageClass?.volumeBindingMode === "WaitForFirstConsumer" &&
-          !claim.metadata.annotations?.[selectedNodeAnnotation];
-        // The node is unknown until a pod uses the PVC, so only a volume reserved for this PVC can be bound before
-        // then.
-        const candidates = [...volumes.list()].filter((volume) => !isWaiting || isFor(volume, claim));
+        const isDelayed = storageClass?.volumeBindingMode === "WaitForFirstConsumer";
+        const isWaiting = isDelayed && !claim.metadata.annotations?.[selectedNodeAnnotation];
+        // Only the scheduler knows which volumes the pod's node can reach. It reserves one, or asks for a new one.
+        const candidates = [...volumes.list()].filter((volume) => !isDelayed || isFor(volume, claim));
         const volume = findVolume(claim, candidates);
         if (volume) return bind(claim, volume);
         if (!isWaiting) return requestVolume(claim, storageClass?.provisioner);

@@ -28,7 +28,7 @@ test("no volume of another class, mode or claim", () => {
 });
 
 test("a volume that is reserved for the claim has precedence", () => {
-  const kept = volume("kept", "1Gi", { claimRef: { namespace: "default", name: "data" } });
+  const kept = volume("kept", "3Gi", { claimRef: { namespace: "default", name: "data" } });
   expect(found(volume("a", "2Gi"), kept)).toBe("kept");
 });
 

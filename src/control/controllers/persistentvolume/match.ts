@@ -48,7 +48,8 @@ export function findVolume(
   let best: PersistentVolume | undefined;
   for (const volume of volumes) {
     if (volume.metadata.deletionTimestamp) continue;
-    if (isFor(volume, claim)) return volume;
+    // A reservation overrides the class and the selector, and nothing else.
+    if (isFor(volume, claim) && incompatibilityOf(volume, claim) === undefined) return volume;
     if (volume.spec?.claimRef || !accepts(volume, claim)) continue;
     if (!best || compareSizes(volume, best) < 0) best = volume;
   }
@@ -63,11 +64,15 @@ export function accepts(volume: PersistentVolume, claim: PersistentVolumeClaim):
 
 /** Returns the reason that the PVC cannot bind to the volume even by name, if any. */
 export function mismatchOf(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
+  const isSameClass = classNameOf(volume) === classNameOf(claim);
+  return incompatibilityOf(volume, claim) ?? (isSameClass ? undefined : "storageClassName does not match");
+}
+
+function incompatibilityOf(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
   const { accessModes = [], resources, volumeMode = "Filesystem", volumeAttributesClassName = "" } = claim.spec ?? {};
   const wanted = tryParseQuantity(resources?.requests?.["storage"] ?? "0") ?? zeroQuantity;
   if (volume.metadata.deletionTimestamp) return "the volume is marked for deletion";
   if (compareQuantities(sizeOf(volume), wanted) < 0) return "requested PV is too small";
-  if (classNameOf(volume) !== classNameOf(claim)) return "storageClassName does not match";
   if ((volume.spec?.volumeAttributesClassName ?? "") !== volumeAttributesClassName) {
     return "volumeAttributesClassName does not match";
   }
