@@ -1,6 +1,6 @@
 /** Tests CSI and NFS volumes with the kubelet on a simulated host. The test simulates the controllers. */
 import { expect, test } from "bun:test";
-import { attachmentName } from "#api/index.ts";
+import { affinityToNode, attachmentName } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { RpcError } from "#lib/grpc/index.ts";
 import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
@@ -222,6 +222,23 @@ test.each([
   await s.t.untilPhase("user", "Running");
   expect(groups).toEqual(isChanged ? [2000] : []);
   expect(s.driver.requests("publish")[0]!.capability!.mount!.volumeMountGroup).toBe(mountGroup ?? "");
+});
+
+test.each([
+  { source: { csi }, expected: [2000, 3000] },
+  { source: { csi: undefined, local: { path: "/disk" }, nodeAffinity: affinityToNode(nodeName) }, expected: [2000] },
+])("fsGroup is applied once per pod, and never to a local volume in use: $expected", async ({ source, expected }) => {
+  await using s = await start({ attachRequired: false, fsGroupPolicy: "File" });
+  const groups: number[] = [];
+  s.t.host.setGroup = async (_path, gid) => void groups.push(gid);
+  await s.t.host.makeDirectory("/disk", 0o755);
+  await s.bind(source);
+  await s.t.createPod("first", { ...user, securityContext: { fsGroup: 2000 } });
+  await s.t.untilPhase("first", "Running");
+  await s.t.restart();
+  await s.t.createPod("second", { ...user, securityContext: { fsGroup: 3000 } });
+  await s.t.untilPhase("second", "Running");
+  expect(groups).toEqual([...expected]);
 });
 
 test("a mounted volume grows when its claim says so, and a refusal is written into the claim", async () => {

@@ -1,11 +1,11 @@
 /** Sets up the pod volumes that plugins provide: claims, and inline CSI and NFS volumes. */
-import { isBoundTo, isReason, storageBytes } from "#api/index.ts";
+import { isBoundTo, isReason, localVolumeDriver, storageBytes } from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import { errorMessage, within, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
-import { claimNameOf, specOf } from "../pod/pod-spec.ts";
+import { claimNameOf, isTerminalPhase, specOf } from "../pod/pod-spec.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 import type { ClaimSample } from "../stats/sampler.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
@@ -71,16 +71,31 @@ export class PodStorage {
       const persistent = await this.#persistentOf(pod, volume);
       if (persistent?.spec?.accessModes?.includes("ReadWriteOncePod")) this.#hold(pod, persistent);
       const ready = await this.#callPlugin({ ...request, persistent });
-      const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
-      if (fsGroup !== undefined && ready.appliesFsGroup && !ready.readOnly) {
-        await this.#options.host.setGroup(ready.path, fsGroup, fsGroupChangePolicy, ready.isResolved);
-      }
+      await this.#applyFsGroup(pod, ready, persistent);
       entry = { pod, volume, ready, persistent, sizeBytes: storageBytes(persistent?.spec?.capacity) };
       entries.set(volume.name!, entry);
     } else if ((entry.ready.refreshAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.world.clock.now()) {
       entry.ready = await this.#callPlugin({ ...request, persistent: entry.persistent });
     }
     return (await this.#expand(pod, volume, entry)) ?? entry.ready.refreshAtMs;
+  }
+
+  /**
+   * Applications tighten the modes of their files, and break if the modes change again. Ownership is therefore set only
+   * before a pod's first container, and on a local volume only if no pod uses it (upstream's `pkg/volume/local`).
+   */
+  async #applyFsGroup(pod: Pod, ready: ReadyVolume, persistent: PersistentVolume | undefined): Promise<void> {
+    const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
+    if (fsGroup === undefined || !ready.appliesFsGroup || ready.readOnly || hasStarted(pod)) return;
+    const { host, events, pods } = this.#options;
+    const isLocal = persistent && (persistent.spec!.csi?.driver ?? localVolumeDriver) === localVolumeDriver;
+    const isUser = (other: Pod) =>
+      usesVolume(other, persistent!) && hasStarted(other) && !isTerminalPhase(other.status?.phase);
+    const user = isLocal && [...pods()].find(isUser);
+    if (!user) return host.setGroup(ready.path, fsGroup, fsGroupChangePolicy, ready.isResolved);
+    if (specOf(user).securityContext?.fsGroup === fsGroup) return;
+    const message = `fsGroup ${fsGroup} was not applied, because pod ${user.metadata.name} is using the volume`;
+    events.pod(pod, "Warning", "AlreadyMountedVolume", message);
   }
 
   /** Returns undefined before `setUp` has succeeded. */
@@ -115,15 +130,11 @@ export class PodStorage {
    * Enforces `ReadWriteOncePod`, because a pod can bypass the scheduler by setting its node name. Throws if another pod
    * holds the volume.
    */
-  #hold(pod: Pod, { metadata, spec }: PersistentVolume): void {
-    const { namespace, name } = spec!.claimRef!;
+  #hold(pod: Pod, persistent: PersistentVolume): void {
+    const { metadata } = persistent;
     // After a kubelet restart, only the pod statuses show which pod holds the volume.
     const isRunningWithIt = (other: Pod) =>
-      other.metadata.namespace === namespace &&
-      specOf(other).volumes?.some((volume) => claimNameOf(other, volume) === name) &&
-      [other.status?.initContainerStatuses, other.status?.containerStatuses]
-        .flat()
-        .some((each) => each?.state?.running);
+      usesVolume(other, persistent) && statusesOf(other).some(({ state }) => state?.running);
     const running = [pod, ...this.#options.pods()].find(isRunningWithIt);
     const holder = this.#holders.get(metadata.name!) ?? (running ?? pod).metadata.uid!;
     if (holder !== pod.metadata.uid) {
@@ -238,4 +249,18 @@ function checkMode(pod: Pod, volume: string, mode: string): void {
   if ([...containers, ...initContainers].some((each) => each[wrong]?.some(({ name }) => name === volume))) {
     throw new Error(`volume ${volume} has volumeMode ${mode}, but is specified in ${wrong}`);
   }
+}
+
+const statusesOf = ({ status }: Pod) => [
+  ...(status?.initContainerStatuses ?? []),
+  ...(status?.containerStatuses ?? []),
+];
+
+const hasStarted = (pod: Pod): boolean => statusesOf(pod).some(({ containerID }) => containerID);
+
+function usesVolume(pod: Pod, { spec }: PersistentVolume): boolean {
+  const { namespace, name } = spec!.claimRef!;
+  return (
+    pod.metadata.namespace === namespace && (specOf(pod).volumes ?? []).some((each) => claimNameOf(pod, each) === name)
+  );
 }
