@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
 import { byName, container, isReady, namesOf, remove, statusOf, waitingReason } from "./pods.ts";
@@ -171,6 +171,39 @@ describe("probes", () => {
     const events = await t.events("p");
     expect(events).toContain("Unhealthy: Liveness probe failed: sick");
     expect(events).toContain("Killing: Container app failed liveness probe, will be restarted");
+  });
+
+  test.each([
+    ["the runtime is down", { exec: { command: ["true"] } }],
+    ["couldn't find port", { tcpSocket: { port: "typo" } }],
+  ])("a liveness probe that cannot run restarts nothing: %s", async (cause, handler) => {
+    await using t = await startKubelet();
+    t.runtime.exec = () => Promise.reject(new Error("the runtime is down"));
+    await t.restart();
+    const livenessProbe = { ...handler, periodSeconds: 1, failureThreshold: 1 };
+    await t.createPod("p", { containers: [container("app", { livenessProbe })] });
+    await t.untilPhase("p", "Running");
+    await t.world.advance(5_000);
+    expect((await t.events("p")).join()).toContain(`Liveness probe errored and resulted in unknown state: ${cause}`);
+    expect(statusOf(await t.pod("p"), "app")).toMatchObject({ restartCount: 0, ready: true });
+  });
+
+  test("variables are expanded in a probe's command, but not in a hook's", async () => {
+    await using t = await startKubelet();
+    const exec = spyOn(t.runtime, "exec");
+    await t.restart();
+    const handler = { exec: { command: ["ls", "$(D)"] } };
+    const spec = { env: [{ name: "D", value: "/tmp" }], lifecycle: { postStart: handler }, startupProbe: handler };
+    await t.createPod("p", { containers: [container("app", spec)] });
+    await t.until("p", isReady);
+    expect(exec.mock.calls.map(([, { command }]) => command[1])).toEqual(["$(D)", "/tmp"]);
+  });
+
+  test("the status code of an HTTP hook is ignored", async () => {
+    await using t = await startKubelet();
+    t.host.onHttp = () => ({ status: 404, body: "" });
+    await t.createPod("p", { containers: [container("app", { lifecycle: { postStart: { httpGet: { port: 80 } } } })] });
+    await t.until("p", isReady, { seconds: 5 });
   });
 
   test("other probes begin after the startup probe, whose failure restarts the container", async () => {

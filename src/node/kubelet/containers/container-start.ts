@@ -20,7 +20,7 @@ import { generatedPathsOf } from "../layout/volume-paths.ts";
 import { containerHashAnnotation, instancesOf, reportedStatus } from "../pod/plan.ts";
 import { containerHash, specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
-import { runHandler } from "../probes/handlers.ts";
+import { runHook } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
 import { imageMountOf } from "../volumes/mounts.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
@@ -259,7 +259,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const hook = container.lifecycle?.postStart;
     if (!hook) return;
     const target = { pod, container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
-    const { ok, output, isRefused } = await runHandler({ world, runtime, host }, hook, target);
+    const { ok, output, isRefused } = await runHook({ world, runtime, host }, hook, target);
     if (ok) return;
     events.container(
       pod,

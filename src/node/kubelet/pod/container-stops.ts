@@ -6,7 +6,7 @@ import { gracePeriodOverrideOf } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { timerMsMax } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
-import { type HandlerDependencies, runHandler } from "../probes/handlers.ts";
+import { type HandlerDependencies, runHook } from "../probes/handlers.ts";
 import { graceSecondsMin, type PodAction, type StopReason } from "./plan.ts";
 import { findContainer } from "./pod-spec.ts";
 
@@ -77,7 +77,7 @@ export class ContainerStops {
     const timeoutMs = this.#remainingMs(containerId);
     if (!preStop || timeoutMs <= 0) return;
     const target = { pod, container, containerId, podIp: await this.#options.podIp(), timeoutMs };
-    const { ok, output, isRefused } = await runHandler(this.#options, preStop, target);
+    const { ok, output, isRefused } = await runHook(this.#options, preStop, target);
     if (ok) return;
     events.container(
       pod,

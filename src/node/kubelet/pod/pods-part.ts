@@ -78,12 +78,13 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     isEager: () => isOffline(client),
     onChange: (podUid) => workers.get(podUid)?.wake(),
     onRun: (run) => probeCounts.add(run),
-    onProblem({ podUid, container, kind, ok, output }) {
+    onProblem({ podUid, container, kind, ok, output, isUnknown }) {
       const pod = workers.get(podUid)?.pod;
       if (pod === undefined) return;
       const probe = `${kind[0]!.toUpperCase()}${kind.slice(1)} probe`;
+      const result = isUnknown ? "errored and resulted in unknown state" : "failed";
       if (ok) events.container(pod, container, "Warning", "ProbeWarning", `${probe} warning: ${output}`);
-      else events.container(pod, container, "Warning", "Unhealthy", `${probe} failed: ${output}`);
+      else events.container(pod, container, "Warning", "Unhealthy", `${probe} ${result}: ${output}`);
     },
   });
   const onWritten = (pod: Pod) => workers.get(pod.metadata.uid) && workers.accept(pod);

@@ -1,4 +1,7 @@
-/** The handlers that probes and lifecycle hooks share: exec, httpGet, tcpSocket, grpc and sleep. */
+/**
+ * The handlers of probes and lifecycle hooks: exec, httpGet, tcpSocket, grpc and sleep. Follows upstream's
+ * `pkg/kubelet/prober` and `pkg/kubelet/lifecycle`.
+ */
 import { kubernetesRelease } from "#api/index.ts";
 import type {
   Container,
@@ -12,6 +15,7 @@ import type {
 } from "#api/types/core.v1.ts";
 import { EgressRefusal, errorMessage, joinHostPort, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
+import { Expander } from "../containers/expansion.ts";
 import type { HttpProbeRequest, KubeletHost } from "../host.ts";
 
 export interface Handler {
@@ -44,10 +48,51 @@ export interface HandlerOutcome {
   readonly isDoubtful?: true;
   /** The egress guard denied the connection. `output` then contains no pod data, so it is safe to show in an Event. */
   readonly isRefused?: true;
+  /** The handler could not run, so the failure says nothing about the container. */
+  readonly isUnknown?: true;
+  /** The server responded, but with an error status. */
+  readonly isErrorStatus?: true;
 }
 
 const outputBytesMax = 10 * 1024;
 const redirectsMax = 10;
+
+const probeAttempts = 3;
+
+class UnknownPortError extends Error {}
+
+/** Expands the container's literal variables in the command, and retries a probe that could not run. Never rejects. */
+export async function runProbe(
+  dependencies: HandlerDependencies,
+  probe: Handler,
+  target: HandlerTarget,
+): Promise<HandlerOutcome> {
+  try {
+    const handler = probe.exec ? { exec: expandCommand(probe.exec, target.container) } : probe;
+    for (let attempt = 1; ; attempt++) {
+      const outcome = await runHandler(dependencies, handler, target);
+      if (!outcome.isUnknown || attempt === probeAttempts) return outcome;
+    }
+  } catch (error) {
+    return { ok: false, output: errorMessage(error), isUnknown: true };
+  }
+}
+
+function expandCommand({ command = [] }: ExecAction, { env = [] }: Container): ExecAction {
+  const values = new Map(env.map(({ name, value = "" }) => [name, value]));
+  const expander = new Expander();
+  return { command: command.map((word) => expander.expand(word, (name) => values.get(name))) };
+}
+
+/** An HTTP hook succeeds with any response. Never rejects. */
+export async function runHook(
+  dependencies: HandlerDependencies,
+  hook: Handler,
+  target: HandlerTarget,
+): Promise<HandlerOutcome> {
+  const outcome = await runHandler(dependencies, hook, target);
+  return outcome.isErrorStatus ? { ok: true, output: "" } : outcome;
+}
 
 /** Never rejects: an error is a failed outcome. */
 export async function runHandler(
@@ -63,6 +108,8 @@ export async function runHandler(
     if (handler.sleep) await runSleep(dependencies, Number(handler.sleep.seconds), target.timeoutMs);
     return { ok: true, output: "" };
   } catch (error) {
+    if (handler.exec || error instanceof UnknownPortError)
+      return { ok: false, output: errorMessage(error), isUnknown: true };
     return { ok: false, output: errorMessage(error), ...(error instanceof EgressRefusal && { isRefused: true }) };
   }
 }
@@ -125,8 +172,8 @@ async function runHttp(
       request = { ...request, url: next.href };
       continue;
     }
-    const ok = status >= 200 && status < 400;
-    return { ok, output: ok ? body : `HTTP probe failed with statuscode: ${status}` };
+    if (status >= 200 && status < 400) return { ok: true, output: body };
+    return { ok: false, output: `HTTP probe failed with statuscode: ${status}`, isErrorStatus: true };
   }
 }
 
@@ -218,5 +265,7 @@ export function portOf(container: Container, port: string | number): number {
   if (named) return named.containerPort;
   const number = Number(port);
   if (Number.isInteger(number) && number > 0) return number;
-  throw new Error(`couldn't find port: ${JSON.stringify(port)} in container ${JSON.stringify(container.name)}`);
+  throw new UnknownPortError(
+    `couldn't find port: ${JSON.stringify(port)} in container ${JSON.stringify(container.name)}`,
+  );
 }

@@ -3,7 +3,7 @@ import type { Pod, Container, Probe } from "#api/types/core.v1.ts";
 import type { Cancel } from "#lib/base/index.ts";
 import type { ProbeResult } from "../pod/plan.ts";
 import type { ProbeRun } from "../stats/probe-metrics.ts";
-import { type HandlerDependencies, runHandler } from "./handlers.ts";
+import { type HandlerDependencies, runHandler, runProbe } from "./handlers.ts";
 import { type Healthcheck, startingPauseMs } from "./healthcheck.ts";
 import {
   initialDelayMsOf,
@@ -51,6 +51,8 @@ export interface ProbeProblem {
   readonly kind: ProbeKind;
   readonly ok: boolean;
   readonly output: string;
+  /** The probe could not run, and its result was discarded. */
+  readonly isUnknown?: true;
 }
 
 export interface ProbeManager {
@@ -124,16 +126,25 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     const probe = probeOf(target, kind)!;
     if (prober.isStopped || (target.isTerminating && kind !== "readiness")) return;
     const beganMs = world.clock.monotonicMs();
-    const { ok, output, isDoubtful } = await runHandler(options, probe, { ...target, timeoutMs: timeoutMsOf(probe) });
+    const isHealthcheck = kind === "readiness" && target.healthcheck !== undefined;
+    // Docker expands nothing in a health check, and counts one that cannot run as failed.
+    const check = isHealthcheck ? runHandler : runProbe;
+    const { ok, output, isDoubtful, isUnknown } = await check(options, probe, {
+      ...target,
+      timeoutMs: timeoutMsOf(probe),
+    });
     if (prober.isStopped) return;
     // Ignore the failure, because the kubelet itself froze the container.
     if (!ok && options.wasFrozen(podUid, beganMs)) return schedule(prober, kind, periodMsOf(probe));
+    if (isUnknown && !isHealthcheck) {
+      options.onProblem({ podUid, container, kind, ok, output, isUnknown });
+      return schedule(prober, kind, periodMsOf(probe));
+    }
 
     options.onRun({ podUid, container: container.name!, kind, ok });
     const before = prober.states.get(kind)!;
     const after = stepProbe(before, ok, probe);
     prober.states.set(kind, after);
-    const isHealthcheck = kind === "readiness" && target.healthcheck !== undefined;
     if (isHealthcheck) prober.wasReady ||= ok;
     const ageMs = world.clock.now() - target.startedAtMs;
     const isStarting = isHealthcheck && !prober.wasReady && ageMs < target.healthcheck.startingMsMax;

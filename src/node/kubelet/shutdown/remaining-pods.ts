@@ -1,7 +1,7 @@
 /** Stops pods directly through the runtime, because their kubelet is down or has not stopped them. */
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { graceSecondsMin, isLive } from "../pod/plan.ts";
-import { type Handler, runHandler } from "../probes/handlers.ts";
+import { type Handler, runHook } from "../probes/handlers.ts";
 import { Interruptions } from "./interruptions.ts";
 import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
 import { stopInstructionsOf } from "./stop-annotation.ts";
@@ -27,7 +27,7 @@ export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: n
     const leftMs = () => beganMs + Math.min(graceSeconds * 1000, periodMs) - world.clock.monotonicMs();
     if (preStop && leftMs() > 0) {
       const target = { pod: { metadata: {} }, container: { name }, containerId, podIp: "", timeoutMs: leftMs() };
-      const { ok, output } = await runHandler(options, preStop as Handler, target);
+      const { ok, output } = await runHook(options, preStop as Handler, target);
       if (!ok) world.log.warn("preStop hook failed", { container: name, output });
     }
     await runtime.stopContainer(containerId, Math.max(graceSecondsMin, leftMs() / 1000));
