@@ -852,7 +852,9 @@ function importsOf(path: string, text: string): readonly string[] {
 }
 
 function specifiersOf(text: string): readonly string[] {
-  return [...stripComments(text).matchAll(/\b(?:from|import)\s*\(?\s*"([.#][^"]+)"/g)].map((match) => match[1] ?? "");
+  return [...stripComments(text).matchAll(/(?<!\.)\b(?:from|import)\s*\(?\s*"([.#][^"]+)"/g)].map(
+    (match) => match[1] ?? "",
+  );
 }
 
 /** `#api/index.ts` → `src/api/index.ts`, by the subpath imports of package.json. */

@@ -112,7 +112,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     expect((await takesOrders("shop/wiki", orders)).node).toBe(name);
     // A small read-only file is stored in a Secret, which the services above have just run.
     expect(existsSync(onMachine("shop/app.js"))).toBe(false);
-    const isCalm = async () => (await codes()).every((code) => !/Restore|Volume|Copy|Pod/.test(code));
+    const isCalm = async () => (await codes()).every((code) => !/(?<!Access)Restore|Volume|Copy|Pod/.test(code));
     await eventually("no problem of the restore is left", isCalm, waitMs, 1000);
   });
 
