@@ -560,7 +560,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
 
   test("completion offers commands, flags, values, types and names", async () => {
     const complete = async (...words: string[]) => (await must(["__complete", "--", ...words])).trim().split("\n");
-    expect(await complete("ro")).toEqual(["rollout"]);
+    expect(await complete("rol")).toEqual(["rollout"]);
     expect(await complete("rollout", "")).toEqual(["status", "history", "undo", "restart", "pause", "resume"]);
     expect(await complete("get", "--all")).toEqual(["--all-namespaces"]);
     expect(await complete("get", "pods", "-o", "j")).toEqual(["json", "jsonpath="]);
