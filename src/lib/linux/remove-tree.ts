@@ -94,7 +94,7 @@ interface Level {
   readonly inode: string;
   readonly pass: number;
   offset: bigint;
-  /** Those of the last batch that are still to be removed. */
+  /** The remaining subdirectories of the current batch. */
   subdirectories: Buffer[];
 }
 

@@ -162,7 +162,8 @@ function labelsOf({ metadata: { labels = {} } }: Node, info: NodeInfo | undefine
   const missing = (info?.topology?.segments ?? []).filter(({ key, value }) => getKey(labels, key) !== value);
   const other = missing.find(({ key }) => Object.hasOwn(labels, key));
   if (other) {
-    const [reported, existing] = [other.value, getKey(labels, other.key)].map((value) => `"${other.key}":"${value}"`);
+    const reported = `"${other.key}":"${other.value}"`;
+    const existing = `"${other.key}":"${getKey(labels, other.key)}"`;
     throw new Error(`detected topology value collision: driver reported ${reported} but existing label is ${existing}`);
   }
   return Object.fromEntries(missing.map(({ key, value }) => [key, value]));

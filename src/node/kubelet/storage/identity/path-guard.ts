@@ -104,7 +104,7 @@ export class PathGuard {
     return this.#isLocalVolume(path) ? { path } : this.#untrusted.resolve(path, { remembers: !isNodeAgentPath(path) });
   }
 
-  /** Call this before a container or a restore can write to a directory. Those of node agents are exempt. */
+  /** Call this before a container or a restore can write to a directory. Node agents' directories are exempt. */
   async distrust(path: string): Promise<void> {
     if (!isNodeAgentPath(path) && !this.#isLocalVolume(path)) await this.#untrusted.add(path);
   }
