@@ -2,7 +2,6 @@
  * Checks the CIS Kubernetes Benchmark items that can be verified on a running node. Titles start with the item numbers.
  * docs/reference/cis-benchmark.md lists all items, and cites this file as evidence.
  */
-import { Glob } from "bun";
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +11,7 @@ import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { denied, unauthenticated } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { until } from "../../support/eventually.ts";
+import { podCgroup } from "../../support/pod-cgroup.ts";
 import { cannotRun } from "../../support/skip.ts";
 
 const ports = { api: 6443, kubelet: 10250, peers: 2380, etcd: 2379 } as const;
@@ -158,9 +158,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     await node.must(["wait", "pod/plain", "--for=condition=Ready", "--timeout=60s"]);
     expect(await node.must(["logs", "plain"])).toMatch(/^Seccomp:\s+2$/m);
     const uid = await node.must(["get", "pod", "plain", "-o", "jsonpath={.metadata.uid}"]);
-    const limits = await Array.fromAsync(new Glob(`**/pod${uid}/pids.max`).scan("/sys/fs/cgroup"));
-    expect(limits).toHaveLength(1);
-    expect(Number(readFileSync(join("/sys/fs/cgroup", limits[0]!), "utf8"))).toBeGreaterThan(0);
+    expect(Number(readFileSync(join(podCgroup(uid), "pids.max"), "utf8"))).toBeGreaterThan(0);
   });
 
   test("5.1.1, 5.1.5, 5.1.7 who has permissions in a new cluster", async () => {

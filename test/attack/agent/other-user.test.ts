@@ -6,6 +6,7 @@ import { Cluster, skipReason, run } from "../../e2e/harness.ts";
 import { buildSelf, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
+import { podCgroup } from "../../support/pod-cgroup.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { type Targets, userAttacks } from "./on-node/attacks.ts";
@@ -46,10 +47,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
     }
 
     async function controlGroupOf(pod: string): Promise<string> {
-      const uid = await node.must(["get", "pod", pod, "-o", "jsonpath={.metadata.uid}"]);
-      const options = { cwd: "/sys/fs/cgroup", absolute: true, onlyFiles: false };
-      const [path] = await Array.fromAsync(new Bun.Glob(`**/pod${uid}`).scan(options));
-      return path!;
+      return podCgroup(await node.must(["get", "pod", pod, "-o", "jsonpath={.metadata.uid}"]));
     }
 
     /** Finds the process that has the Secret, as opposed to the containers' parent. */
