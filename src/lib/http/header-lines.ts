@@ -8,8 +8,22 @@ const repeated = new WeakMap<Headers, ReadonlyMap<string, readonly Header[]>>();
 
 /** Records the lines, with lowercase names, that `headers` was built from. A copy of `headers` does not have them. */
 export function keepHeaderLines(headers: Headers, lines: readonly Header[]): void {
-  const byName = Map.groupBy(lines, ([name]) => name);
-  if (byName.size < lines.length) repeated.set(headers, byName);
+  // This runs for every request, and few have a repeated name, so the common case allocates nothing.
+  if (lines.length <= searchedLinesMax && !hasRepeatedName(lines)) return;
+  repeated.set(
+    headers,
+    Map.groupBy(lines, ([name]) => name),
+  );
+}
+
+/** The search takes quadratic time. */
+const searchedLinesMax = 16;
+
+function hasRepeatedName(lines: readonly Header[]): boolean {
+  for (let later = 1; later < lines.length; later++) {
+    for (let earlier = 0; earlier < later; earlier++) if (lines[earlier]![0] === lines[later]![0]) return true;
+  }
+  return false;
 }
 
 /** Returns one value per line. If the lines are unknown, or the header was changed since, it counts as one line. */
