@@ -440,7 +440,7 @@ class CriRuntime implements Runtime {
     } = this.#state.container(id);
     const used = (await this.#connection.call(cri.containerStats, { id }).catch(() => undefined))?.stats?.layer;
     const layer = { bytes: used?.usedBytes?.value ?? 0, inodes: used?.inodesUsed?.value ?? 0 };
-    const status = await this.#connection.call(cri.containerStatus, { id, verbose: true }).catch(() => undefined);
+    const status = await this.#connection.call(cri.containerStatus, { id, verbose: true }).catch(ignoreNotFound);
     const addedMounts = addedMountsOf(status?.info ?? [], [id, sandboxId]);
     return { layer, addedMounts, logs: await measureLog(logFilesOf(logPath), options) };
   }
