@@ -10,3 +10,4 @@ export { type Explainable, fillText } from "./explain.ts";
 export { applyRules, type Observation } from "./find.ts";
 export type { Problem, ProblemObject, Rule } from "./problem.ts";
 export { coreSources, type LocalState, type ProblemSource, type StoreMember } from "./state.ts";
+export { LastingFailure } from "./lasting-failure.ts";

@@ -127,3 +127,36 @@ describe("a pod whose disk usage takes forever to measure", () => {
     expect(node.evicted).toEqual(["large", "endless"]);
   });
 });
+
+test("a failure to read the node's usage becomes a problem after a minute, and ends with the failure", async () => {
+  const world = createFakeWorld();
+  let isBroken = false;
+  const manager = new EvictionManager({
+    world,
+    runtime: {
+      async nodeStats() {
+        if (isBroken) throw new Error("input/output error");
+        return { supplies: {}, hasDedicatedImageFs: false, oomKills: 0 };
+      },
+      usage: async () => [],
+    },
+    events: {} as KubeletEvents,
+    directory: "/",
+    policy: defaultEviction,
+    measurePod: async () => ({ containers: [], volumes: new Map() }),
+    pods: () => [],
+    reclaimPods: async () => {},
+    reclaimImages: async () => undefined,
+    onConditionsChanged() {},
+  });
+  await manager.start();
+  isBroken = true;
+  await world.advance(50_000);
+  expect(manager.problem).toBeUndefined();
+  await world.advance(20_000);
+  expect(manager.problem?.detail).toBe("failed to check node pressure: input/output error");
+  isBroken = false;
+  await world.advance(10_000);
+  expect(manager.problem).toBeUndefined();
+  manager.stop();
+});

@@ -3,7 +3,7 @@
  * due, the manager first reclaims unused resources, and then evicts one pod at a time in the order of `ranking.ts`.
  */
 import { dirname } from "node:path/posix";
-import type { ComponentProblem } from "#api/problems/index.ts";
+import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import type { NodeStats, Runtime } from "#node/runtime/index.ts";
@@ -78,6 +78,8 @@ export const graceSecondsAtOnce = 1;
 
 export class EvictionManager {
   readonly #options: EvictionManagerOptions;
+  readonly #checkFailure: LastingFailure;
+  readonly #reliefFailure: LastingFailure;
   #pressure: Pressure = noPressure;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
@@ -87,15 +89,19 @@ export class EvictionManager {
 
   constructor(options: EvictionManagerOptions) {
     this.#options = options;
+    this.#checkFailure = new LastingFailure(options.world.clock, "check node pressure");
+    this.#reliefFailure = new LastingFailure(options.world.clock, "relieve disk pressure");
   }
 
   get conditions(): Pressure["conditions"] {
     return this.#pressure.conditions;
   }
 
-  /** Warns until the `DiskPressure` condition takes over. */
+  /** A failure of eviction itself, or a warning until the `DiskPressure` condition takes over. */
   get problem(): ComponentProblem | undefined {
     const { policy, directory } = this.#options;
+    const failure = this.#checkFailure.problem ?? this.#reliefFailure.problem;
+    if (failure) return failure;
     if (this.#stats === undefined || this.conditions.has("DiskPressure")) return undefined;
     return diskWarningOf(policy.thresholds, this.#stats, dirname(directory));
   }
@@ -118,7 +124,7 @@ export class EvictionManager {
   async #run(): Promise<void> {
     let delayMs = attemptPeriodMs;
     try {
-      delayMs = await this.#synchronize();
+      delayMs = await this.#checkFailure.track(this.#synchronize());
     } catch (error) {
       this.#options.world.log.error("failed to check node pressure", { error });
     }
@@ -140,8 +146,8 @@ export class EvictionManager {
     try {
       for (let latest = stats; !this.#isStopped; latest = await this.#observe()) {
         const threshold = this.#pressure.due.find(isOfDisk);
-        if (!threshold) return;
-        await sleep(clock, await this.#relieve(threshold, latest));
+        if (!threshold) return this.#reliefFailure.clear();
+        await sleep(clock, await this.#reliefFailure.track(this.#relieve(threshold, latest)));
         if (this.#isStopped) return;
       }
     } catch (error) {

@@ -14,6 +14,7 @@
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import { parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
+import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { errorMessage, type Cancel, repeat, within } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
@@ -156,6 +157,7 @@ export class PodWorker {
   /** Monotonic time by which an evicted or force-deleted pod should be down. */
   #killedByMs: number | undefined;
   #reclaimed: Promise<void> | undefined;
+  #reclaimFailure: LastingFailure | undefined;
   #cleaning: Promise<void> | undefined;
   #cancelTimer: Cancel = () => undefined;
   readonly #cancelResolvers: Cancel | undefined;
@@ -290,6 +292,10 @@ export class PodWorker {
     await within(clock, evictionTimeoutMs, { result: this.#reclaim(), late: undefined });
   }
 
+  get problem(): ComponentProblem | undefined {
+    return this.#reclaimFailure?.problem;
+  }
+
   get #isTerminal(): boolean {
     return isTerminalPhase((this.#lastStatus ?? this.#pod.status)?.phase);
   }
@@ -307,8 +313,10 @@ export class PodWorker {
       for (const { path } of volumes.volumes.emptyDirsOnDisk(this.#pod)) await host.removeTree(path);
     };
     this.#isStatusFinal = true;
-    return (this.#reclaimed ??= remove().catch((error: unknown) => {
-      world.log.warn("failed to free a pod's disk space", { pod: this.#pod.metadata.name, error });
+    const { namespace, name } = this.#pod.metadata;
+    this.#reclaimFailure ??= new LastingFailure(world.clock, `free the disk space of pod ${namespace}/${name}`);
+    return (this.#reclaimed ??= this.#reclaimFailure.track(remove()).catch((error: unknown) => {
+      world.log.warn("failed to free a pod's disk space", { pod: name, error });
       this.#reclaimed = undefined;
     }));
   }

@@ -42,7 +42,7 @@ export class PodWorkers {
 
   /** Reports pods that cannot work because the node lacks a host path that they expect. */
   get problems(): readonly ComponentProblem[] {
-    return this.counted.flatMap(({ pod }) =>
+    const impaired = this.counted.flatMap(({ pod }): ComponentProblem[] =>
       unmetExpectations(pod, this.#layout)
         .filter(({ isEssential }) => isEssential)
         .map(({ message }) => ({
@@ -50,6 +50,7 @@ export class PodWorkers {
           detail: `The pod ${pod.metadata.namespace}/${pod.metadata.name} mounts ${message}`,
         })),
     );
+    return [...impaired, ...[...this.#workers.values()].flatMap(({ problem }) => problem ?? [])];
   }
 
   /** The workers of the pods that count against the node's capacity. */
