@@ -79,6 +79,9 @@ function startedKubelet(subprocesses: Subprocesses) {
 
 export const createKubeletRenewal = (config: NodeConfig, subprocesses: Subprocesses): KubeletRenewal =>
   new KubeletRenewal({
+    async closeQuarantinedStreams() {
+      if (hasKubelet(config)) await startedKubelet(subprocesses).call("closeQuarantinedStreams");
+    },
     refreshTokens: async (keyId) =>
       hasKubelet(config) ? startedKubelet(subprocesses).call("refreshTokens", keyId) : [],
     replaceNetworkKeys: async (id) =>

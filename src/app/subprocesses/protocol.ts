@@ -77,7 +77,8 @@ export interface KubeletMethods {
   /** Must be called after `prepare`. */
   readonly start: (setup: KubeletSetup) => Promise<void>;
   readonly useCertificates: (tls: NodeTls) => void;
-  /** This method and the next are described in `KubeletCredentials`. */
+  /** This method and the next two are described in `KubeletCredentials`. */
+  readonly closeQuarantinedStreams: () => void;
   readonly refreshTokens: (keyId: string) => readonly string[];
   readonly replaceNetworkKeys: (rotationId: string) => boolean;
   /** Begins a graceful node shutdown, unless one has begun. */

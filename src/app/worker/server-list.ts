@@ -3,6 +3,7 @@
  * upgrades and credential rotations.
  */
 import { join } from "node:path";
+import { LastingFailure } from "#api/problems/index.ts";
 import { followAsWorker } from "#cluster/credential-rotation/index.ts";
 import { answerServerOffer, ServerListFollower } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
@@ -68,7 +69,8 @@ export const serverList = defineHostComponent({
     };
     const { clock, log } = world;
     const kubelet = createKubeletRenewal(config, subprocesses);
-    const worker = { clock, log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
+    const worker = { log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
+    const rotationFailure = new LastingFailure(clock, "follow the credential rotation");
     let following: Promise<void> | undefined;
     const follower = new ServerListFollower({
       world,
@@ -78,7 +80,8 @@ export const serverList = defineHostComponent({
       onServers: (listed, clusterId) => use(asReached(listed), clusterId),
       onUpgrade: () => upgrades.current()?.start(),
       onRotationNotice(notice) {
-        following ??= followAsWorker(worker, notice)
+        following ??= rotationFailure
+          .track(followAsWorker(worker, notice))
           .catch((error: unknown) => log.warn("failed to follow the credential rotation, will retry", { error }))
           .finally(() => (following = undefined));
       },
@@ -89,7 +92,7 @@ export const serverList = defineHostComponent({
       },
     });
     stack.defer(() => follower.stop());
-    return started({ follower, offer, use }, stack);
+    return started({ follower, offer, use, rotationFailure }, stack);
   },
-  health: ({ follower }) => follower.problem,
+  health: ({ follower, rotationFailure }) => follower.problem ?? rotationFailure.problem,
 });

@@ -2,27 +2,26 @@
  * Closes a node's kubelet to the old credentials, which could read the new keys through it. The agent keeps the state in
  * a file, so that neither a restart nor an unreachable API lifts the quarantine.
  */
-import { type Clock, sleep } from "#lib/base/index.ts";
 import { describeCertificate, type PkiDirectory } from "#lib/pki/index.ts";
 import type { RotationNotice } from "#store/cluster/index.ts";
+import type { KubeletRenewal } from "./kubelet-renewal.ts";
 
 /** Holds the CAs whose clients are admitted. It is empty until the new CAs exist. */
 const file = "quarantine.crt";
-/** The kubelet checks its open streams twice a second. */
-const streamsClosedMs = 1_000;
 
 const read = (folder: PkiDirectory): string | undefined => (folder.has(file) ? folder.read(file) : undefined);
 
 /** Resolves when it is safe to generate keys on this node. */
 export async function updateKubeletQuarantine(
-  { clock, folder }: { readonly clock: Clock; readonly folder: PkiDirectory },
+  { kubelet, folder }: { readonly kubelet: KubeletRenewal; readonly folder: PkiDirectory },
   { rotation }: RotationNotice,
 ): Promise<void> {
   const wanted = rotation?.phase === "secrets" ? undefined : rotation?.newCas;
-  if (read(folder) === wanted) return;
-  if (wanted === undefined) return folder.remove(file);
-  folder.write(file, wanted);
-  if (wanted === "") await sleep(clock, streamsClosedMs);
+  if (read(folder) !== wanted) {
+    if (wanted === undefined) folder.remove(file);
+    else folder.write(file, wanted);
+  }
+  if (wanted === "") await kubelet.closeQuarantinedStreams();
 }
 
 /** `certificate` is the client's, in PEM. Tokens are always quarantined. */

@@ -1,8 +1,10 @@
 /** Makes a node's kubelet replace its pods' tokens and its pod network keys when a rotation calls for it. */
 import { reportedPodsMax, type RotationNotice } from "#store/cluster/index.ts";
 
-/** Both methods start the work, and are polled until it is done. */
+/** The methods that replace credentials start the work, and are polled until it is done. */
 export interface KubeletCredentials {
+  /** Resolves when no quarantined client has an open request. */
+  closeQuarantinedStreams(): Promise<void>;
   /** Returns the running pods, as `namespace/name`, that have a projected token with another key ID. */
   refreshTokens(keyId: string): Promise<readonly string[]>;
   /** Returns whether the node uses and publishes only keys that it generated for this rotation. */
@@ -16,6 +18,10 @@ export class KubeletRenewal {
 
   constructor(kubelet: KubeletCredentials) {
     this.#kubelet = kubelet;
+  }
+
+  closeQuarantinedStreams(): Promise<void> {
+    return this.#kubelet.closeQuarantinedStreams();
   }
 
   hasTokensOf({ tokenKeyId }: RotationNotice): boolean {

@@ -1,5 +1,5 @@
 /** A server's part of a credential rotation. */
-import type { Clock, Logger } from "#lib/base/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import { createKey, type PkiDirectory, publicKeyOf } from "#lib/pki/index.ts";
 import {
   type CredentialRotation,
@@ -16,7 +16,6 @@ import type { KubeletRenewal } from "./kubelet-renewal.ts";
 import { fingerprintOfKeys, readRotationNotice, replaceReport } from "./state.ts";
 
 export interface RotatingServer {
-  readonly clock: Clock;
   readonly log: Logger;
   readonly nodeName: string;
   readonly folder: PkiDirectory;

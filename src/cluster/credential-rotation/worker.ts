@@ -1,7 +1,7 @@
 /** A worker's part of a credential rotation. */
 import type { Client } from "#api/client/index.ts";
 import { nextWorkerKeys } from "#cluster/certificates/index.ts";
-import type { Clock, Logger } from "#lib/base/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import { keyProof, type PkiDirectory } from "#lib/pki/index.ts";
 import { clusterPaths, type RotationNotice } from "#store/cluster/index.ts";
 import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
@@ -11,7 +11,6 @@ import { fingerprintOfKeys } from "./state.ts";
 import { reportText, type WorkerReport } from "./worker-keys.ts";
 
 export interface RotatingWorker {
-  readonly clock: Clock;
   readonly log: Logger;
   readonly nodeName: string;
   readonly folder: PkiDirectory;

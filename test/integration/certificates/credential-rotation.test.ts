@@ -15,8 +15,6 @@ import {
   RotationCoordinator,
 } from "#cluster/credential-rotation/index.ts";
 import { isKubeletClientQuarantined } from "#cluster/credential-rotation/io.ts";
-import type { Clock } from "#lib/base/index.ts";
-import { systemClock } from "#lib/base/io.ts";
 import { createKey, unseal } from "#lib/pki/index.ts";
 import { nodeKey, readCaRecords, readNode, recordRemovedServer } from "#store/cluster/index.ts";
 import { deleteRecord } from "../../support/node-records.ts";
@@ -32,14 +30,13 @@ async function setUp() {
   const pods = { unrefreshed: [] as string[], old: [] as string[], new: [] as string[] };
   const progress = async () => (await coordinator.progress())!;
 
-  const instantClock: Clock = { ...world.clock, after: (_delayMs, callback) => systemClock.after(0, callback) };
-
-  async function follow(node: Server | Worker): Promise<unknown> {
+  async function follow(node: Server | Worker, closeQuarantinedStreams = async () => {}): Promise<unknown> {
     const kubelet = new KubeletRenewal({
+      closeQuarantinedStreams,
       refreshTokens: async () => pods.unrefreshed,
       replaceNetworkKeys: async () => true,
     });
-    const own = { clock: instantClock, log: world.log, nodeName: node.name, folder: node.folder, kubelet };
+    const own = { log: world.log, nodeName: node.name, folder: node.folder, kubelet };
     if (node instanceof Server) return followAsServer({ ...own, storage, tokenUsers: () => pods });
     const raw: Client["raw"] = async (_path, request) => {
       const given = { report: JSON.parse(request!.body as string), nowMs: world.clock.now() };
@@ -190,6 +187,14 @@ test("kubelets admit only the new CAs' clients, from before the first new key un
   await runUntil("secrets");
   for (const node of [first, worker]) await follow(node);
   expect(quarantined()).toEqual(["0000", "0000"]);
+});
+
+test("a node generates no key until its kubelet has closed the quarantined streams", async () => {
+  const { first, worker, follow, start, progress } = await setUp();
+  await start([]);
+  const stalled = () => Promise.reject(new Error("the kubelet does not answer"));
+  for (const node of [first, first, worker, worker]) await expect(follow(node, stalled)).rejects.toThrow("not answer");
+  expect((await progress()).fingerprints).toEqual([]);
 });
 
 test("a rotation that nobody approves is canceled, and stays a problem", async () => {

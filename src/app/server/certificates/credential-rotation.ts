@@ -1,4 +1,5 @@
 /** Runs this server's part of `agent rotate-credentials`. See src/cluster/credential-rotation. */
+import { LastingFailure } from "#api/problems/index.ts";
 import { followAsServer, readReplacementKeys } from "#cluster/credential-rotation/index.ts";
 import { type Cancel, repeat } from "#lib/base/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
@@ -20,7 +21,6 @@ export const credentialRotation = defineHostComponent({
   needs: { store, apiServer, subprocesses },
   async start({ world: { clock, log }, config, paths, store: { storage }, apiServer: { quarantine }, subprocesses }) {
     const server = {
-      clock,
       log,
       storage,
       nodeName: config.nodeName,
@@ -28,12 +28,13 @@ export const credentialRotation = defineHostComponent({
       kubelet: createKubeletRenewal(config, subprocesses),
       tokenUsers: () => quarantine.tokenUsers(),
     };
+    const failure = new LastingFailure(clock, "follow the credential rotation");
     let isRequested = false;
     let stopPolling: Cancel | undefined;
     const poll = async (): Promise<void> => {
       isRequested = false;
       try {
-        if ((await followAsServer(server)) === "busy" || isRequested) return;
+        if ((await failure.track(followAsServer(server))) === "busy" || isRequested) return;
         stopPolling?.();
         stopPolling = undefined;
       } catch (error) {
@@ -46,6 +47,7 @@ export const credentialRotation = defineHostComponent({
       stopPolling ??= repeat(clock, periodMs, poll);
     };
     await refresh();
-    return started({ refresh }, () => stopPolling?.());
+    return started({ refresh, failure }, () => stopPolling?.());
   },
+  health: ({ failure }) => failure.problem,
 });

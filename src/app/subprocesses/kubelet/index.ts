@@ -46,6 +46,7 @@ export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
       runner.get(kubelet).useCertificates(tls);
       runner.get(sharedImages)?.useCertificates(tls);
     },
+    closeQuarantinedStreams: () => runner.get(kubelet).closeQuarantinedStreams(),
     refreshTokens: (keyId) => runner.get(kubelet).refreshTokens(keyId),
     replaceNetworkKeys(rotationId) {
       // The routes start before the kubelet, unless they are disabled.

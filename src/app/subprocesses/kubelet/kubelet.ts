@@ -181,8 +181,10 @@ export const kubelet = defineComponent({
         .then(() => (progress = "done"));
       return (progress = "stopping");
     };
+    const { localPods, refreshTokens } = instance;
+    const { closeQuarantinedStreams } = instance.api;
     return started(
-      { useCertificates, stopPods, problems, localPods: instance.localPods, refreshTokens: instance.refreshTokens },
+      { useCertificates, stopPods, problems, localPods, refreshTokens, closeQuarantinedStreams },
       stack.move(),
     );
   },

@@ -34,6 +34,7 @@ export interface KubeletApi {
   handle(request: Request, peer: Peer, exchange?: OpenExchange): Promise<Response>;
   /** Handles a request with an Upgrade header. A rejection is returned as an ordinary response. */
   upgrade(request: Request, peer: Peer, exchange?: OpenExchange): Promise<Response | Session>;
+  readonly closeQuarantinedStreams: () => void;
 }
 
 export interface KubeletApiOptions extends ReviewsOptions {
@@ -206,6 +207,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
 
   return {
     routes: [...new Set(app.routes.map(({ method, path }) => `${method} ${path}`))],
+    closeQuarantinedStreams: gate.closeQuarantinedStreams,
     handle: async (request, peer, exchange) => app.fetch(request, { peer, exchange }),
     async upgrade(request, peer, exchange) {
       const transport = transportOf(request);

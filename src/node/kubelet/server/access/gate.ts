@@ -56,6 +56,8 @@ export interface Gate {
   check(request: Request, caller: Caller, subresources: readonly Subresource[], verb?: string): Promise<void>;
   /** Rejects with a RequestError unless the bearer token's user may `get` this non-resource URL. */
   checkPath(request: Request, path: string): Promise<void>;
+  /** Aborts the open requests that `isQuarantined` now rejects, without waiting for their next review. */
+  readonly closeQuarantinedStreams: () => void;
 }
 
 /** Reports whether a credential rotation restricts the client with this certificate (PEM), or with a token. */
@@ -68,6 +70,7 @@ export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuar
   const { clock, log } = world;
   // Reviews also reveal that a node's key was revoked. They can be frequent, because the API server's streams need none.
   const streams = new OpenStreams(world, { reviewPeriodMs: 0 });
+  const restrictions = new Map<OpenExchange, () => boolean>();
   return {
     async check(request, { peer, exchange }, subresources, verb = verbs[request.method] ?? "") {
       if (stateOf(peer?.certificate) !== "valid") throw unauthorized();
@@ -94,7 +97,14 @@ export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuar
           expire: new URL(request.url).searchParams.has("follow") ? () => exchange.end() : undefined,
         },
       );
-      exchange.whenClosed(remove);
+      restrictions.set(exchange, isRestricted);
+      exchange.whenClosed(() => {
+        restrictions.delete(exchange);
+        remove();
+      });
+    },
+    closeQuarantinedStreams() {
+      for (const [exchange, isRestricted] of restrictions) if (isRestricted()) exchange.abort();
     },
     checkPath: async (request, path) => authorize(await userOf(request, undefined), "get", [{ path }], `path=${path}`),
   };
