@@ -47,3 +47,21 @@ test("a claim gets the finalizers of its template", async () => {
   await start();
   expect((await api.get(claims, "data-db-0")).metadata.finalizers).toContain(finalizers[0]!);
 });
+
+test("a surplus pod does not own its claim while the scale-down is blocked", async () => {
+  const controller = await start();
+  await api.patch(statefulSets, "db", { spec: { ordinals: { start: 1 } } });
+  await controller.settle();
+  expect([await api.names(pods), await owners()]).toEqual([["db-0", "db-1"], []]);
+});
+
+test("a pod waits for the deletion of its old claim without polling", async () => {
+  const controller = await start();
+  await api.client.delete(claims, { namespace: "default", name: "data-db-0" });
+  await api.remove(pods, "db-0");
+  await controller.settle();
+  expect([await controller.reconcile("default/db"), await api.names(pods)]).toEqual([{}, []]);
+  await api.patch(claims, "data-db-0", { metadata: { finalizers: null } });
+  await controller.settle();
+  expect(await api.names(pods)).toEqual(["db-0"]);
+});

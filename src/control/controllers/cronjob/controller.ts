@@ -1,11 +1,15 @@
-/** Creates Jobs when CronJobs are due. */
+/**
+ * Creates Jobs when CronJobs are due.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/cronjob
+ */
 import { isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "#api/index.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
-import { writeStatus } from "../shared/writes.ts";
+import { writeAll, writeStatus } from "../shared/writes.ts";
 import { planCronJob, referenceTo } from "./plan.ts";
 
 const { cronJobs: cronJobResource, jobs: jobResource } = resourceReferences;
@@ -70,8 +74,9 @@ export const cronJobController = defineController({
       async reconcile(cronJob, key) {
         const owned = jobs.byIndex(byControllerUid, cronJob.metadata.uid!);
         const plan = planCronJob({ cronJob, jobs: owned, nowMs: world.clock.now() });
-        // Delete a replaced Job before creating its successor.
-        for (const job of plan.remove) await remove(cronJob, job);
+        // Old Jobs go first, which frees quota. If one cannot be deleted, `remove` reports it and the schedule continues.
+        await Promise.allSettled([writeAll(plan.remove, (job) => remove(cronJob, job))]);
+        for (const job of plan.replace) await remove(cronJob, job);
         const created = plan.create && (await create(key, cronJob, plan.create));
         if (plan.create && !created) return { requeueAfterMs: requeueMaxMs };
         const active = [...(plan.status.active ?? []), ...(created ? [referenceTo(created)] : [])];

@@ -3,6 +3,7 @@ import { formatTime } from "#api/index.ts";
 import type { CronJob, CronJobSpec, CronJobStatus, Job } from "#api/types/batch.v1.ts";
 import { planCronJob } from "./plan.ts";
 
+const scheduledAt = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 const at = (time: string): number => Date.parse(`2026-12-17T${time}Z`);
 
 const cronJob = (spec: Partial<CronJobSpec> = {}, status: CronJobStatus = {}): CronJob => ({
@@ -21,7 +22,12 @@ function job(time: string, end?: "Complete" | "Failed"): Job {
   const minutes = at(time) / 60_000;
   const conditions = end ? [{ type: end, status: "True", lastTransitionTime: formatTime(at(time) + 5_000) }] : [];
   return {
-    metadata: { name: `c-${minutes}`, namespace: "default", uid: `uid-${time}` },
+    metadata: {
+      name: `c-${minutes}`,
+      namespace: "default",
+      uid: `uid-${time}`,
+      annotations: { [scheduledAt]: formatTime(at(time)) },
+    },
     status: { startTime: formatTime(at(time)), conditions },
   };
 }
@@ -68,7 +74,7 @@ test("the concurrency policy allows, forbids or replaces a running Job", () => {
     const jobs = [job("10:10:00")];
     const status = { lastScheduleTime: "2026-12-17T10:10:00Z" };
     const plan = planCronJob({ cronJob: cronJob({ concurrencyPolicy }, status), jobs, nowMs: at("10:20:00") });
-    return [plan.create !== undefined, plan.remove.length, plan.status.active?.length ?? 0];
+    return [plan.create !== undefined, plan.replace.length, plan.status.active?.length ?? 0];
   };
   expect(run("Allow")).toEqual([true, 0, 1]);
   expect(run("Forbid")).toEqual([false, 0, 1]);
@@ -103,4 +109,35 @@ test("keeps finished Jobs up to the limits, and reports their results", () => {
   expect(plan.events.map((each) => each.message)).toEqual([
     `Saw completed job: ${jobFor("10:40:00")}, condition: Complete`,
   ]);
+});
+
+test.each(["Forbid", "Replace"] as const)("%s does not apply to a manual run", (concurrencyPolicy) => {
+  const jobs = [{ metadata: { name: "manual", uid: "manual" } }];
+  const plan = planCronJob({ cronJob: cronJob({ concurrencyPolicy }), jobs, nowMs: at("10:10:00") });
+  expect([plan.create?.metadata.name, plan.replace, plan.status.active]).toEqual([jobFor("10:10:00"), [], undefined]);
+});
+
+test.each([
+  ["59 23 31 2 *", "InvalidSchedule"],
+  ["* * * * *", "TooManyMissedTimes"],
+])("the schedule %s causes the warning %s", (schedule, reason) => {
+  expect(planCronJob({ cronJob: cronJob({ schedule }), jobs: [], nowMs: at("12:00:00") }).events).toMatchObject([
+    { reason },
+  ]);
+});
+
+test("an @every interval counts from the previous run", () => {
+  const plan = (time: string) =>
+    planCronJob({ cronJob: cronJob({ schedule: "@every 5m" }), jobs: [], nowMs: at(time) });
+  expect(plan("10:04:30").requeueAfterMs).toBe(60_000);
+  expect(plan("10:32:00").status.lastScheduleTime).toBe("2026-12-17T10:30:30Z");
+});
+
+test("a Job's scheduled time is written in the CronJob's time zone", () => {
+  const { create } = planCronJob({
+    cronJob: cronJob({ timeZone: "America/St_Johns" }),
+    jobs: [],
+    nowMs: at("10:10:00"),
+  });
+  expect(create!.metadata.annotations).toEqual({ [scheduledAt]: "2026-12-17T06:40:00-03:30" });
 });

@@ -1,5 +1,13 @@
 /** Decides whether a CronJob creates a Job now, which old Jobs to delete, and when to requeue. Pure. */
-import { findCondition, formatTime, newControllerRef, nextTime, parseSchedule, parseTime } from "#api/index.ts";
+import {
+  findCondition,
+  formatLocalTime,
+  formatTime,
+  newControllerRef,
+  nextTime,
+  parseSchedule,
+  parseTime,
+} from "#api/index.ts";
 import type { Schedule } from "#api/index.ts";
 import type { CronJob, CronJobStatus, Job } from "#api/types/batch.v1.ts";
 import type { ObjectReference } from "#api/types/core.v1.ts";
@@ -10,6 +18,8 @@ const timestampAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 const stuckAfter = { minMs: 3_600_000, factor: 3 };
 /** How often a blocked CronJob repeats its warning. Events expire after an hour. */
 const blockedRequeueMs = 600_000;
+/** Skipping more runs than this causes a warning. */
+const missedRunsMax = 100;
 
 export interface CronJobFacts {
   readonly cronJob: CronJob;
@@ -20,7 +30,9 @@ export interface CronJobFacts {
 export interface CronJobPlan {
   /** The Job to create. `status.lastScheduleTime` already accounts for it. */
   readonly create: Job | undefined;
-  /** Finished Jobs beyond the history limits, and running Jobs to replace. */
+  /** Running Jobs to delete before the new Job is created. */
+  readonly replace: readonly Job[];
+  /** Finished Jobs beyond the history limits. */
   readonly remove: readonly Job[];
   readonly status: CronJobStatus;
   readonly events: readonly {
@@ -34,12 +46,17 @@ export interface CronJobPlan {
 export function planCronJob(facts: CronJobFacts): CronJobPlan {
   const { cronJob, jobs, nowMs } = facts;
   const { spec } = cronJob;
-  const running = jobs.filter((job) => endOf(job) === undefined);
+  const unfinished = jobs.filter((job) => endOf(job) === undefined);
+  const running = unfinished.filter((job) => isScheduled(cronJob, job));
   const events: CronJobPlan["events"][number][] = finishedEvents(facts);
-  const surplus = surplusJobs(facts);
+  const warn = (reason: string, message: string) => events.push({ type: "Warning", reason, message });
+  for (const { metadata } of new Set(unfinished).difference(new Set(running))) {
+    warn("UnexpectedJob", `Saw a job that the controller did not create or forgot: ${metadata.name}`);
+  }
   const plan = (more: Partial<CronJobPlan> = {}): CronJobPlan => ({
     create: undefined,
-    remove: surplus,
+    replace: [],
+    remove: surplusJobs(facts),
     status: planStatus(facts, running),
     events,
     ...more,
@@ -47,21 +64,27 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   if (!spec || cronJob.metadata.deletionTimestamp || spec.suspend) return plan();
   const schedule = parseSchedule(spec.schedule);
   if (typeof schedule === "string") {
-    const message = `unparseable schedule: ${JSON.stringify(spec.schedule)} : ${schedule}`;
-    return plan({ events: [...events, { type: "Warning", reason: "UnparseableSchedule", message }] });
+    warn("UnparseableSchedule", `unparseable schedule: ${JSON.stringify(spec.schedule)} : ${schedule}`);
+    return plan();
   }
 
-  const nextMs = nextTime(schedule, spec.timeZone, nowMs);
-  const dueMs = newestDue(facts, schedule);
+  const sinceMs = lastRunMs(facts);
+  const dueMs = newestDue(facts, schedule, sinceMs);
+  // An `@every` interval counts from the previous run.
+  const nextMs = nextTime(schedule, spec.timeZone, schedule.type === "every" ? (dueMs ?? sinceMs) : nowMs);
+  if (nextMs === undefined) warn("InvalidSchedule", `invalid schedule: ${spec.schedule} : it is never due`);
   const isBlocked = dueMs !== undefined && spec.concurrencyPolicy === "Forbid" && running.length > 0;
   const delayMs = Math.min((nextMs ?? Infinity) - nowMs, isBlocked ? blockedRequeueMs : Infinity);
   const requeue = delayMs === Infinity ? {} : { requeueAfterMs: delayMs };
   if (dueMs === undefined) return plan(requeue);
-  if (isBlocked) events.push(...stuckEvents(facts));
+  if (isBlocked) events.push(...stuckEvents(facts, running));
   const deadlineMs = Number(spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
   if (dueMs + deadlineMs < nowMs) {
-    const message = `Missed scheduled time to start a job: ${formatTime(dueMs)}`;
-    return plan({ ...requeue, events: [...events, { type: "Warning", reason: "MissSchedule", message }] });
+    warn("MissSchedule", `Missed scheduled time to start a job: ${formatTime(dueMs)}`);
+    return plan(requeue);
+  }
+  if (hasMissedMany(facts, schedule, Math.max(sinceMs, nowMs - deadlineMs))) {
+    warn("TooManyMissedTimes", `Missed more than ${missedRunsMax} start times. Only the latest run is made up.`);
   }
   const create = newJob(cronJob, dueMs);
   if (jobs.some((job) => job.metadata.name === create.metadata.name)) {
@@ -76,23 +99,51 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   return plan({
     ...requeue,
     create,
-    remove: [...surplus, ...replaced],
+    replace: replaced,
     status: { ...planStatus(facts, staying), lastScheduleTime: formatTime(dueMs) },
   });
 }
 
 /**
- * Returns the most recent scheduled time since the last Job, or since the CronJob was created. Searches backward from
- * now in growing windows, so a long suspension of a frequent schedule stays cheap.
+ * Reports whether this controller created the Job, even if it then failed to write the status. The concurrency policy
+ * does not apply to other Jobs, such as those of `kubectl create job --from`.
  */
-function newestDue({ cronJob, nowMs }: CronJobFacts, schedule: Schedule): number | undefined {
-  const { metadata, spec, status } = cronJob;
+function isScheduled(cronJob: CronJob, { metadata }: Job): boolean {
+  if (cronJob.status?.active?.some(({ uid }) => uid === metadata.uid)) return true;
+  const dueMs = parseTime(metadata.annotations?.[timestampAnnotation]);
+  return dueMs !== undefined && metadata.name === jobName(cronJob, dueMs);
+}
+
+/** The name is derived from the scheduled time, which prevents duplicate Jobs. */
+const jobName = ({ metadata }: CronJob, dueMs: number): string => `${metadata.name}-${Math.floor(dueMs / 60_000)}`;
+
+/** Returns the time of the last Job, or else of the CronJob's creation. */
+function lastRunMs({ cronJob: { metadata, status }, nowMs }: CronJobFacts): number {
   const lastMs = parseTime(status?.lastScheduleTime) ?? parseTime(metadata.creationTimestamp) ?? nowMs;
   // If the clock was set back, the last scheduled time can be in the future. In that case, search only the past minute.
   // Schedules have one-minute resolution, so that finds any run that is due now.
-  const sinceMs = isFromFuture(lastMs, nowMs) ? nowMs - 60_000 : lastMs;
+  return isFromFuture(lastMs, nowMs) ? nowMs - 60_000 : lastMs;
+}
+
+/** Estimates the number of missed runs from the interval between the first two. */
+function hasMissedMany({ cronJob: { spec }, nowMs }: CronJobFacts, schedule: Schedule, sinceMs: number): boolean {
+  const firstMs = nextTime(schedule, spec?.timeZone, sinceMs) ?? nowMs;
+  const intervalMs = (nextTime(schedule, spec?.timeZone, firstMs) ?? Infinity) - firstMs;
+  return nowMs - firstMs >= missedRunsMax * intervalMs;
+}
+
+/**
+ * Returns the most recent scheduled time after `sinceMs`. Searches backward from now in growing windows, so a long
+ * suspension of a frequent schedule stays cheap.
+ */
+function newestDue(
+  { cronJob: { spec }, nowMs }: CronJobFacts,
+  schedule: Schedule,
+  sinceMs: number,
+): number | undefined {
   const firstMs = nextTime(schedule, spec?.timeZone, sinceMs);
   if (firstMs === undefined || firstMs > nowMs) return undefined;
+  if (schedule.type === "every") return nowMs - ((nowMs - firstMs) % schedule.periodMs);
   for (let spanMs = 60_000; ; spanMs *= 8) {
     const fromMs = Math.max(sinceMs, nowMs - spanMs);
     let dueMs: number | undefined;
@@ -106,12 +157,12 @@ function newestDue({ cronJob, nowMs }: CronJobFacts, schedule: Schedule): number
 }
 
 /** Warns of running Jobs that take far longer than usual. Upstream skips their successors without a warning. */
-function stuckEvents({ jobs, nowMs }: CronJobFacts): CronJobPlan["events"] {
+function stuckEvents({ jobs, nowMs }: CronJobFacts, running: readonly Job[]): CronJobPlan["events"] {
   const durationMs = (job: Job) => (endOf(job)?.atMs ?? nowMs) - (parseTime(job.status?.startTime) ?? nowMs);
   const usualMs = jobs.filter((job) => endOf(job)?.type === "Complete").map(durationMs);
   const limitMs = Math.max(stuckAfter.minMs, ...usualMs.map((ms) => ms * stuckAfter.factor));
-  return jobs
-    .filter((job) => endOf(job) === undefined && durationMs(job) >= limitMs)
+  return running
+    .filter((job) => durationMs(job) >= limitMs)
     .map(({ metadata }) => ({
       type: "Warning",
       reason: "JobStuck",
@@ -120,17 +171,15 @@ function stuckEvents({ jobs, nowMs }: CronJobFacts): CronJobPlan["events"] {
 }
 
 function newJob(cronJob: CronJob, dueMs: number): Job {
-  const { name, namespace } = cronJob.metadata;
   const { metadata, spec } = structuredClone(cronJob.spec?.jobTemplate) ?? {};
   return {
     apiVersion: "batch/v1",
     kind: "Job",
     metadata: {
-      // The name is derived from the scheduled time, which prevents duplicate Jobs.
-      name: `${name}-${Math.floor(dueMs / 60_000)}`,
-      namespace,
+      name: jobName(cronJob, dueMs),
+      namespace: cronJob.metadata.namespace,
       ...(metadata?.labels ? { labels: metadata.labels } : {}),
-      annotations: { ...metadata?.annotations, [timestampAnnotation]: formatTime(dueMs) },
+      annotations: { ...metadata?.annotations, [timestampAnnotation]: formatLocalTime(dueMs, cronJob.spec?.timeZone) },
       ownerReferences: [newControllerRef(cronJob, { apiVersion: "batch/v1", kind: "CronJob" })],
     },
     ...(spec ? { spec } : {}),
@@ -140,7 +189,8 @@ function newJob(cronJob: CronJob, dueMs: number): Job {
 function endOf({ status }: Job): { readonly type: "Complete" | "Failed"; readonly atMs: number } | undefined {
   for (const type of ["Complete", "Failed"] as const) {
     const condition = findCondition(status?.conditions, type);
-    if (condition?.status === "True") return { type, atMs: parseTime(condition.lastTransitionTime) ?? 0 };
+    if (condition?.status === "True")
+      return { type, atMs: parseTime(status?.completionTime ?? condition.lastTransitionTime) ?? 0 };
   }
   return undefined;
 }
@@ -156,17 +206,18 @@ function surplusJobs({ cronJob, jobs }: CronJobFacts): readonly Job[] {
 }
 
 function byStart(a: Job, b: Job): number {
-  const left = a.status?.startTime ?? "";
-  const right = b.status?.startTime ?? "";
+  const left = parseTime(a.status?.startTime) ?? Infinity;
+  const right = parseTime(b.status?.startTime) ?? Infinity;
   return left === right ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : left < right ? -1 : 1;
 }
 
 function planStatus({ cronJob, jobs }: CronJobFacts, running: readonly Job[]): CronJobStatus {
-  const { lastScheduleTime, lastSuccessfulTime } = cronJob.status ?? {};
+  const { lastScheduleTime, lastSuccessfulTime, active } = cronJob.status ?? {};
+  const reference = (job: Job) => active?.find(({ uid }) => uid === job.metadata.uid) ?? referenceTo(job);
   const successes = jobs.map(endOf).filter((end) => end?.type === "Complete");
   const successMs = Math.max(parseTime(lastSuccessfulTime) ?? 0, ...successes.map((end) => end!.atMs));
   return {
-    ...(running.length > 0 ? { active: running.toSorted(byStart).map(referenceTo) } : {}),
+    ...(running.length > 0 ? { active: running.toSorted(byStart).map(reference) } : {}),
     ...(lastScheduleTime ? { lastScheduleTime } : {}),
     ...(successMs > 0 ? { lastSuccessfulTime: formatTime(successMs) } : {}),
   };

@@ -1,4 +1,8 @@
-/** Runs one pod of each DaemonSet on every node that matches it. */
+/**
+ * Runs one pod of each DaemonSet on every node that matches it.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/daemon
+ */
 import { keyOf, semanticallyEqual } from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -44,9 +48,13 @@ export const daemonSetController = defineController({
     const history = createRevisionHistory({ client, informers, resource: daemonSetResource });
     const failures = new FailedPodBackOff(world.clock);
 
-    function reportFailed(key: string, daemonSet: DaemonSet, pod: Pod): void {
+    function reportEnded(key: string, daemonSet: DaemonSet, pod: Pod): void {
       const { namespace, name } = pod.metadata;
       const nodeName = targetNodeOf(pod) ?? "";
+      if (pod.status?.phase === "Succeeded") {
+        const message = `Found succeeded daemon pod ${namespace}/${name} on node ${nodeName}, will try to delete it`;
+        return recorder.event(daemonSet, { type: "Normal", reason: "SucceededDaemonPod", message });
+      }
       failures.failed(key, nodeName);
       const message = `Found failed daemon pod ${namespace}/${name} on node ${nodeName}, will try to kill it`;
       recorder.event(daemonSet, { type: "Warning", reason: "FailedDaemonPod", message });
@@ -61,9 +69,12 @@ export const daemonSetController = defineController({
     });
 
     return {
-      watches: [watch(pods, ownedPods.keysFor), nodeChanges],
+      watches: [watch(pods, ownedPods.keysFor), nodeChanges, history.watch],
       memories: [podControl.written, history, failures],
       async reconcile(daemonSet, key) {
+        if (daemonSet.metadata.deletionTimestamp || podControl.hasPendingDeletions(daemonSet)) return undefined;
+        // The change may have fixed what made the pods fail.
+        if (daemonSet.status?.observedGeneration !== daemonSet.metadata.generation) failures.forget(key);
         const members = await ownedPods.of(key, daemonSet);
         const revisions = await history.revisionsOf(key, daemonSet);
         if (!revisions) return undefined;
@@ -76,9 +87,9 @@ export const daemonSetController = defineController({
           nowMs: world.clock.now(),
           mayReplace: (nodeName) => failures.isOver(key, nodeName),
         });
-        for (const pod of plan.failed) reportFailed(key, daemonSet, pod);
-        const failure =
-          (await podControl.delete(daemonSet, plan.remove)) ?? (await podControl.create(key, daemonSet, plan.create));
+        for (const pod of plan.ended) reportEnded(key, daemonSet, pod);
+        const failedDelete = await podControl.delete(daemonSet, plan.remove);
+        const failure = (await podControl.create(key, daemonSet, plan.create)) ?? failedDelete;
         await writeStatus(client, daemonSetResource, daemonSet, plan.status);
         if (failure) throw failure.error;
         const hashes = new Set(members.map(({ metadata }) => metadata.labels?.[podRevisionLabel]));

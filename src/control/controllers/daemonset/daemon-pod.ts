@@ -37,7 +37,6 @@ export function newDaemonPod(daemonSet: DaemonSet, revision: ControllerRevision,
     ...pod,
     metadata: {
       ...pod.metadata,
-      generateName: `${daemonSet.metadata.name}-`,
       labels: {
         ...pod.metadata.labels,
         [podRevisionLabel]: hashOfRevision(revision),
@@ -50,7 +49,8 @@ export function newDaemonPod(daemonSet: DaemonSet, revision: ControllerRevision,
 
 function tolerationsOf(spec: PodSpec): Toleration[] {
   const added = [...everyTaint, ...(spec.hostNetwork ? [hostNetworkTaint] : [])];
-  const isAdded = (own: Toleration) => added.some((each) => each.key === own.key && each.effect === own.effect);
+  const isAdded = (own: Toleration) =>
+    own.operator === "Exists" && added.some((each) => each.key === own.key && each.effect === own.effect);
   return [...(spec.tolerations ?? []).filter((each) => !isAdded(each)), ...added];
 }
 

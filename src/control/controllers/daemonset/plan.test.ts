@@ -72,7 +72,7 @@ test.each([
   ["nn n", "-0n"],
   ["o o o", "-0o"],
   ["N o o", ""],
-  ["O o n", "-0O -1o"],
+  ["O o n", "-0O"],
   ["- o o", "+0"],
 ])("runs one pod per node and replaces old pods one by one: %s → %s", (nodes, expected) =>
   expect(next(nodes)).toBe(expected),
@@ -89,6 +89,7 @@ test.each([
   ["on o o", "-0o"],
   ["n o o", "+1"],
   ["O o o", "+0 +1"],
+  ["x n n", "+0"],
 ])("with maxSurge, new pods start alongside old pods: %s → %s", (nodes, expected) =>
   expect(next(nodes, rolling({ maxSurge: 1, maxUnavailable: 0 }))).toBe(expected),
 );
@@ -164,4 +165,18 @@ test("status counts nodes, by their oldest pod", () => {
     numberAvailable: 1,
     numberUnavailable: 1,
   });
+});
+
+test("a deleted pod that has stopped is replaced, even if a finalizer keeps it", () => {
+  expect(next("-", {}, { pods: [testPod("a", { nodeName: "n0", deleting: true, phase: "Failed" })] })).toBe("+0");
+});
+
+test.each([
+  ["o n", 0, "-0o"],
+  ["N o", 0, ""],
+  ["o n", 1, "-0o"],
+  ["o N", 1, ""],
+])("a rollout includes a first node that accepts no new pod: %s with maxSurge %d → %s", (pods, maxSurge, expected) => {
+  const nodes = [node("n0", { taints: [{ key: "own", effect: "NoSchedule" }] }), node("n1")];
+  expect(next(pods, rolling({ maxSurge, maxUnavailable: 1 - maxSurge }), { nodes })).toBe(expected);
 });

@@ -3,7 +3,7 @@ import { resolveIntOrPercent } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet, DaemonSetStatus } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
-import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
+import { availableInMs, isPodActive, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { newDaemonPod, placementOn, targetNodeOf, type Placement } from "./daemon-pod.ts";
 
 /** Maximum pods created or deleted per reconcile. */
@@ -24,8 +24,8 @@ export interface DaemonSetFacts {
 export interface DaemonSetPlan {
   readonly create: readonly Pod[];
   readonly remove: readonly Pod[];
-  /** The failed pods in `remove`. */
-  readonly failed: readonly Pod[];
+  /** The pods in `remove` that are deleted because they failed or succeeded. */
+  readonly ended: readonly Pod[];
   readonly status: DaemonSetStatus;
   /**
    * Time until a ready pod has been ready for `minReadySeconds` and becomes available. No watch event occurs at that
@@ -36,7 +36,7 @@ export interface DaemonSetPlan {
 
 interface NodeState extends Placement {
   readonly nodeName: string;
-  /** Oldest first. */
+  /** Bound pods first, then oldest first. Excludes deleted pods that have stopped. */
   readonly pods: readonly Pod[];
 }
 
@@ -46,24 +46,27 @@ export function planDaemonSet(facts: DaemonSetFacts): DaemonSetPlan {
   const waits = pods.map((pod) => availableInMs(pod, minReadySecondsOf(facts), nowMs) ?? 0).filter((each) => each > 0);
   const status = planStatus(facts, states);
   const requeue = waits.length > 0 ? { requeueAfterMs: Math.min(...waits) } : {};
-  if (daemonSet.metadata.deletionTimestamp) return { create: [], remove: [], failed: [], status, ...requeue };
 
-  const steps = states.map((state) => planNode(facts, state));
-  const removed = new Set([...podsOfMissingNodes(facts), ...steps.flatMap(({ remove }) => remove)]);
-  // The rollout resumes once these pods are deleted.
-  const update = removed.size > 0 ? { create: [], remove: [] } : planUpdate(facts, states);
-  const wanted = [...steps.filter(({ create }) => create).map(({ state }) => state), ...update.create];
+  const steps = states.map((state) => ({ state, ...planNode(facts, state) }));
+  const repair: PodChanges = {
+    create: steps.filter(({ create }) => create).map(({ state }) => state),
+    remove: [...podsOfMissingNodes(facts), ...steps.flatMap(({ remove }) => remove)],
+  };
+  // The rollout resumes once every node has the right number of pods.
+  const { create, remove } = repair.create.length + repair.remove.length > 0 ? repair : planUpdate(facts, states);
   return {
-    create: wanted.slice(0, burst).map(({ nodeName }) => newDaemonPod(daemonSet, facts.update, nodeName)),
-    remove: [...removed, ...update.remove].slice(0, burst),
-    failed: steps.flatMap(({ remove }) => remove).filter((pod) => pod.status?.phase === "Failed"),
+    create: create.slice(0, burst).map(({ nodeName }) => newDaemonPod(daemonSet, facts.update, nodeName)),
+    remove: remove.slice(0, burst),
+    ended: repair.remove.slice(0, burst).filter(isPodTerminal),
     status,
     ...requeue,
   };
 }
 
 function nodeStatesOf({ daemonSet, nodes, pods }: DaemonSetFacts): readonly NodeState[] {
-  const byNode = Map.groupBy(pods.toSorted(byAge), targetNodeOf);
+  // A finalizer on a stopped pod must not keep its node without a daemon.
+  const present = pods.filter((pod) => !(isTerminating(pod) && isPodTerminal(pod)));
+  const byNode = Map.groupBy(present.sort(bySeniority), targetNodeOf);
   return nodes.map((node) => {
     const nodeName = node.metadata.name!;
     return { nodeName, pods: byNode.get(nodeName) ?? [], ...placementOn(node, daemonSet) };
@@ -73,32 +76,31 @@ function nodeStatesOf({ daemonSet, nodes, pods }: DaemonSetFacts): readonly Node
 /** Returns unbound pods whose target node no longer exists. The pod garbage collector handles bound pods. */
 function podsOfMissingNodes({ nodes, pods }: DaemonSetFacts): readonly Pod[] {
   const names = new Set(nodes.map(({ metadata }) => metadata.name));
-  return pods.filter((pod) => !pod.spec?.nodeName && !isTerminating(pod) && !names.has(targetNodeOf(pod)));
+  const isMissing = (name: string | undefined) => name !== undefined && !names.has(name);
+  return pods.filter((pod) => !pod.spec?.nodeName && !isTerminating(pod) && isMissing(targetNodeOf(pod)));
 }
 
 function planNode(facts: DaemonSetFacts, state: NodeState) {
   const { pods, shouldRun, mayStay, nodeName } = state;
-  const staying = pods.filter((pod) => !isTerminating(pod));
-  if (!mayStay) return { state, create: false, remove: staying };
-  if (pods.length === 0) return { state, create: shouldRun, remove: [] };
-  const ended = facts.mayReplace(nodeName) ? staying.filter(isPodTerminal) : [];
-  return {
-    state,
-    create: false,
-    remove: [
-      ...ended,
-      ...surplusOf(
-        facts,
-        staying.filter((pod) => !isPodTerminal(pod)),
-      ),
-    ],
-  };
+  const staying = stayingOn(state);
+  if (!mayStay) return { create: false, remove: staying };
+  // With `maxSurge`, two pods may share a node, so the replacement need not wait for a terminating pod.
+  if (staying.length === 0) return { create: shouldRun && (pods.length === 0 || allowsSurge(facts)), remove: [] };
+  const ended = staying
+    .filter(isPodTerminal)
+    .filter((pod) => pod.status?.phase === "Succeeded" || facts.mayReplace(nodeName));
+  return { create: false, remove: [...ended, ...surplusOf(facts, staying.filter(isPodActive))] };
 }
+
+const stayingOn = ({ pods }: NodeState): readonly Pod[] => pods.filter((pod) => !isTerminating(pod));
+
+const allowsSurge = (facts: DaemonSetFacts): boolean =>
+  facts.daemonSet.spec?.updateStrategy?.type !== "OnDelete" && budgetOf(facts, 1).surge > 0;
 
 /** Each node keeps one pod. With `maxSurge`, a ready old pod stays until the new pod is available. */
 function surplusOf(facts: DaemonSetFacts, running: readonly Pod[]): readonly Pod[] {
   if (running.length <= 1) return [];
-  if (budgetOf(facts, running.length).surge === 0) return running.slice(1);
+  if (!allowsSurge(facts)) return running.slice(1);
   const fresh = running.find((pod) => isUpdated(facts, pod));
   const old = running.find((pod) => !isUpdated(facts, pod));
   if (!fresh || !old) return running.slice(1);
@@ -106,46 +108,52 @@ function surplusOf(facts: DaemonSetFacts, running: readonly Pod[]): readonly Pod
   return running.filter((pod) => pod !== fresh && !(bothNeeded && pod === old));
 }
 
-interface UpdatePlan {
+interface PodChanges {
   readonly create: readonly NodeState[];
   readonly remove: readonly Pod[];
 }
 
-function planUpdate(facts: DaemonSetFacts, states: readonly NodeState[]): UpdatePlan {
+function planUpdate(facts: DaemonSetFacts, states: readonly NodeState[]): PodChanges {
   if (facts.daemonSet.spec?.updateStrategy?.type === "OnDelete") return { create: [], remove: [] };
-  const wanted = states.filter((state) => state.shouldRun);
-  const { surge, unavailable } = budgetOf(facts, wanted.length);
-  return surge > 0 ? planSurge(facts, wanted, surge) : planReplacement(facts, wanted, unavailable);
+  const { surge, unavailable } = budgetOf(facts, states.filter(({ shouldRun }) => shouldRun).length);
+  // Include nodes that accept no new pod. The new template may be the reason why such a node is not ready.
+  const involved = states.filter(({ shouldRun, pods }) => shouldRun || pods.length > 0);
+  return surge > 0 ? planSurge(facts, involved, surge) : planReplacement(facts, involved, unavailable);
 }
 
 /** Replaces unavailable old pods immediately, and available old pods as `maxUnavailable` allows. */
-function planReplacement(facts: DaemonSetFacts, states: readonly NodeState[], unavailableMax: number): UpdatePlan {
-  const unavailablePods: Pod[] = [];
-  const availablePods: Pod[] = [];
-  let missing = 0;
-  for (const { pods } of states) {
-    const pod = pods.length === 1 && !isTerminating(pods[0]!) ? pods[0]! : undefined;
-    if (!pod) missing += 1;
-    else if (isUpdated(facts, pod)) missing += isAvailable(facts, pod) ? 0 : 1;
-    else (isAvailable(facts, pod) ? availablePods : unavailablePods).push(pod);
-  }
-  return { create: [], remove: [...unavailablePods, ...availablePods.slice(0, Math.max(0, unavailableMax - missing))] };
+function planReplacement(facts: DaemonSetFacts, states: readonly NodeState[], unavailableMax: number): PodChanges {
+  const sole = states.map(stayingOn).flatMap((pods) => (pods.length === 1 ? pods : []));
+  const unavailableNodes = states.length - sole.filter((pod) => isAvailable(facts, pod)).length;
+  const old = sole.filter((pod) => !isUpdated(facts, pod));
+  return { create: [], remove: withinBudget(facts, old, unavailableMax - unavailableNodes) };
+}
+
+/** Returns all unavailable pods, and up to `budget` available pods. */
+function withinBudget(facts: DaemonSetFacts, pods: readonly Pod[], budget: number): readonly Pod[] {
+  const available = pods.filter((pod) => isAvailable(facts, pod));
+  return [...pods.filter((pod) => !isAvailable(facts, pod)), ...available.slice(0, Math.max(0, budget))];
 }
 
 /**
  * Creates new pods alongside available old pods as `maxSurge` allows, and immediately on nodes whose old pod is
- * unavailable.
+ * unavailable. An old pod on a node that accepts no new pod is deleted once enough other pods are available.
  */
-function planSurge(facts: DaemonSetFacts, states: readonly NodeState[], surge: number): UpdatePlan {
-  const unavailablePods: NodeState[] = [];
-  const availablePods: NodeState[] = [];
-  let surging = 0;
+function planSurge(facts: DaemonSetFacts, states: readonly NodeState[], surge: number): PodChanges {
+  const replaceable = new Map<Pod, NodeState>();
+  const misplaced: Pod[] = [];
   for (const state of states) {
-    const staying = state.pods.filter((pod) => !isTerminating(pod));
-    if (staying.some((pod) => isUpdated(facts, pod))) surging += staying.length > 1 ? 1 : 0;
-    else if (staying.length === 1) (isAvailable(facts, staying[0]!) ? availablePods : unavailablePods).push(state);
+    const [pod, second] = stayingOn(state);
+    if (!pod || second || isUpdated(facts, pod)) continue;
+    if (state.shouldRun) replaceable.set(pod, state);
+    else misplaced.push(pod);
   }
-  return { create: [...unavailablePods, ...availablePods.slice(0, Math.max(0, surge - surging))], remove: [] };
+  const surging = states.filter((state) => stayingOn(state).length > 1).length;
+  const available = states.filter((state) => stayingOn(state).some((pod) => isAvailable(facts, pod))).length;
+  return {
+    create: withinBudget(facts, [...replaceable.keys()], surge - surging).map((pod) => replaceable.get(pod)!),
+    remove: withinBudget(facts, misplaced, available - states.filter(({ shouldRun }) => shouldRun).length),
+  };
 }
 
 function budgetOf(
@@ -187,8 +195,10 @@ const isUpdated = ({ update }: DaemonSetFacts, pod: Pod): boolean =>
 const minReadySecondsOf = ({ daemonSet }: DaemonSetFacts): number => daemonSet.spec?.minReadySeconds ?? 0;
 
 function isAvailable(facts: DaemonSetFacts, pod: Pod): boolean {
-  return !isTerminating(pod) && availableInMs(pod, minReadySecondsOf(facts), facts.nowMs) === 0;
+  return availableInMs(pod, minReadySecondsOf(facts), facts.nowMs) === 0;
 }
+
+const bySeniority = (a: Pod, b: Pod): number => Number(!a.spec?.nodeName) - Number(!b.spec?.nodeName) || byAge(a, b);
 
 function byAge({ metadata: a }: Pod, { metadata: b }: Pod): number {
   const left = a.creationTimestamp ?? "";

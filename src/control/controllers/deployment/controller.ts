@@ -1,4 +1,8 @@
-/** The Deployment controller. Executes the plan from plan.ts in an order that is safe to interrupt. */
+/**
+ * The Deployment controller. Executes the plan from plan.ts in an order that is safe to interrupt.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/deployment
+ */
 import { controllerOf, isControlledBy, keyOf, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -107,7 +111,7 @@ export const deploymentController = defineController({
           podsOf: (replicaSetUid) => pods.byIndex(byControllerUid, replicaSetUid),
           nowMs: world.clock.now(),
         });
-        if (plan.create && !(await writer.create(key, deployment, plan.create, plan.status))) return;
+        if (plan.create && !(await writer.create(key, deployment, plan.create))) return;
         for (const update of plan.update) await writer.update(key, deployment, update);
         for (const each of plan.remove) await writer.remove(each);
         await writeStatus(client, deploymentResource, await writeRevision(deployment, plan), plan.status);

@@ -17,8 +17,8 @@ import {
   type Revisions,
 } from "./revisions.ts";
 import {
-  desiredReplicasAnnotation,
   isRollingUpdate,
+  isScalingEvent,
   replicasOf,
   resized,
   sizeOfNew,
@@ -104,9 +104,7 @@ function planCanary(draft: Draft): DeploymentPlan | undefined {
 function planRollingUpdate(draft: Draft): DeploymentPlan {
   const { deployment } = draft.facts;
   const ready = withCurrent(draft);
-  const grown = withSizes(ready, ({ current, old }) =>
-    current && !ready.create ? new Map([[current, sizeOfNew(deployment, current, [...old, current])]]) : new Map(),
-  );
+  const grown = withCurrentScaled(ready);
   // A step scales either up or down, never both. `sizesOfOld`, which plans the scale-down, must see the stored
   // ReplicaSet sizes and not a scale-up that is only planned.
   if (hasResized(grown, ready)) return finish(grown, "rollout");
@@ -116,7 +114,7 @@ function planRollingUpdate(draft: Draft): DeploymentPlan {
 }
 
 function planRecreate(draft: Draft): DeploymentPlan {
-  const { deployment, podsOf } = draft.facts;
+  const { podsOf } = draft.facts;
   const known = withRefreshed(draft);
   const stopped = withSizes(
     known,
@@ -127,9 +125,7 @@ function planRecreate(draft: Draft): DeploymentPlan {
     (each.status?.replicas ?? 0) > 0 || podsOf(each.metadata.uid ?? "").some((pod) => !isPodTerminal(pod));
   if (known.revisions.old.some(isRunning)) return finish(known, "rollout");
   const ready = withCurrent(known);
-  const grown = withSizes(ready, ({ current }) =>
-    current && !ready.create ? new Map([[current, replicasOf(deployment)]]) : new Map(),
-  );
+  const grown = withCurrentScaled(ready);
   return finish(grown, "rollout", hasResized(grown, ready) ? [] : cleanUpIfComplete(grown));
 }
 
@@ -173,6 +169,14 @@ function withRefreshed(draft: Draft): Draft {
   return replaced({ ...draft, conditions }, current, next);
 }
 
+/** Scales the current template's ReplicaSet as far as the strategy allows, unless it has yet to be created. */
+function withCurrentScaled(draft: Draft): Draft {
+  const { current, old } = draft.revisions;
+  if (!current || draft.create) return draft;
+  const size = sizeOfNew(draft.facts.deployment, current, [...old, current]);
+  return size === replicasOf(current) ? draft : withSizes(draft, () => new Map([[current, size]]));
+}
+
 function withSizes(draft: Draft, decide: (revisions: Revisions) => Sizes): Draft {
   let next = draft;
   for (const [replicaSet, replicas] of decide(draft.revisions)) {
@@ -213,14 +217,6 @@ function finish(draft: Draft, kind: "counted" | "rollout", remove: readonly Repl
     status,
     requeueAfterMs: deadlineInMs(deployment, status, nowMs),
   };
-}
-
-/** Reports whether `spec.replicas` has changed since the ReplicaSets were last scaled. */
-function isScalingEvent(deployment: Deployment, replicaSets: readonly ReplicaSet[]): boolean {
-  return replicaSets.some((each) => {
-    const noted = each.metadata.annotations?.[desiredReplicasAnnotation];
-    return replicasOf(each) > 0 && noted !== undefined && noted !== String(replicasOf(deployment));
-  });
 }
 
 function cleanUpIfComplete({ facts: { deployment, nowMs }, revisions: { current, old }, conditions }: Draft) {

@@ -1,6 +1,6 @@
 /** Creates, scales and deletes a Deployment's ReplicaSets, and records Events. */
 import { isNamespaceTerminating, isControlledBy, isReason, semanticallyEqual } from "#api/index.ts";
-import type { Deployment, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { resourceReferences, type Client, type EventRecorder, type OwnWrites } from "#api/client/index.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { deleteObject, writeStatus } from "../shared/writes.ts";
@@ -28,7 +28,7 @@ export class ReplicaSetWriter {
   /**
    * Returns false if the rest of the plan must be skipped because the name is taken or the namespace is terminating.
    */
-  async create(key: string, deployment: Deployment, wanted: ReplicaSet, status: DeploymentStatus): Promise<boolean> {
+  async create(key: string, deployment: Deployment, wanted: ReplicaSet): Promise<boolean> {
     const name = wanted.metadata.name!;
     try {
       const created = await this.#of.client.create(replicaSetResource, wanted);
@@ -39,7 +39,7 @@ export class ReplicaSetWriter {
     } catch (error) {
       if (isNamespaceTerminating(error)) return false;
       if (!isReason(error, "AlreadyExists")) {
-        await this.#reportFailedCreate(deployment, name, status, error);
+        await this.#reportFailedCreate(deployment, name, error);
         throw error;
       }
       await this.#resolveCollision(deployment, wanted);
@@ -75,13 +75,16 @@ export class ReplicaSetWriter {
     await writeStatus(this.#of.client, deploymentResource, deployment, next);
   }
 
-  async #reportFailedCreate(deployment: Deployment, name: string, status: DeploymentStatus, error: unknown) {
+  async #reportFailedCreate(deployment: Deployment, name: string, error: unknown) {
     const message = `Failed to create new replica set ${JSON.stringify(name)}: ${errorMessage(error)}`;
     this.#of.recorder.event(deployment, { type: "Warning", reason: "ReplicaSetCreateError", message });
     if (!hasDeadline(deployment)) return;
     const failed = condition("Progressing", "False", "ReplicaSetCreateError", message);
     const conditions = withCondition(deployment.status?.conditions ?? [], failed, this.#of.world.clock.now());
-    await writeStatus(this.#of.client, deploymentResource, deployment, { ...status, conditions: [...conditions] });
+    await writeStatus(this.#of.client, deploymentResource, deployment, {
+      ...deployment.status,
+      conditions: [...conditions],
+    });
   }
 
   #report(deployment: Deployment, message: string): void {

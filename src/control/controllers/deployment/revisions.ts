@@ -26,6 +26,7 @@ const ownAnnotations: ReadonlySet<string> = new Set([
 
 /** Maximum length of the revision history annotation. */
 const revisionHistoryLengthMax = 2000;
+const nameLengthMax = 253;
 
 export interface Revisions {
   /** The current template's ReplicaSet, if it exists. */
@@ -76,7 +77,7 @@ export function newReplicaSet(deployment: Deployment, revision: bigint): Replica
     apiVersion: "apps/v1",
     kind: "ReplicaSet",
     metadata: {
-      name: `${name}-${hash}`,
+      name: `${name!.slice(0, nameLengthMax - hash.length - 1)}-${hash}`,
       namespace,
       labels,
       annotations: annotationsFor(deployment, {}, revision),

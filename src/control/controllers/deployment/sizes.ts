@@ -98,7 +98,9 @@ export function sizesForScaling(
   const active = all.filter((each) => replicasOf(each) > 0);
   if (active.length <= 1) {
     const only = active[0] ?? current ?? [...old].sort(compareAge).at(-1);
-    return only ? new Map([[only, wanted]]) : new Map();
+    // A stale annotation must be updated even if the size is right, or the rollout would never continue.
+    const isStale = only && (replicasOf(only) !== wanted || isScalingEvent(deployment, [only]));
+    return isStale ? new Map([[only, wanted]]) : new Map();
   }
   if (current && isSaturated(deployment, current)) {
     return new Map(active.filter((each) => each !== current).map((each) => [each, 0]));
@@ -107,6 +109,14 @@ export function sizesForScaling(
   return isRollingUpdate(deployment)
     ? scaleInProportion(deployment, active)
     : new Map(active.map((each) => [each, replicasOf(each)]));
+}
+
+/** Reports whether `spec.replicas` has changed since the ReplicaSets were last scaled. */
+export function isScalingEvent(deployment: Deployment, replicaSets: readonly ReplicaSet[]): boolean {
+  return replicaSets.some((each) => {
+    const noted = each.metadata.annotations?.[desiredReplicasAnnotation];
+    return replicasOf(each) > 0 && noted !== undefined && noted !== String(replicasOf(deployment));
+  });
 }
 
 /** Reports whether the current template's ReplicaSet already provides all desired replicas. */
@@ -131,7 +141,7 @@ function scaleInProportion(deployment: Deployment, active: readonly ReplicaSet[]
   for (const each of bySize) {
     const rest = change - shared;
     const fraction = change === 0 || rest === 0 ? 0 : fractionOf(deployment, each);
-    const share = change > 0 ? Math.max(0, Math.min(fraction, rest)) : Math.min(0, Math.max(fraction, rest));
+    const share = change > 0 ? Math.min(fraction, rest) : Math.max(fraction, rest);
     sizes.set(each, Math.max(0, replicasOf(each) + share));
     shared += share;
   }

@@ -124,7 +124,7 @@ function hasTimedOut(deployment: Deployment, conditions: Conditions, nowMs: numb
 export function deadlineInMs(deployment: Deployment, status: DeploymentStatus, nowMs: number): number | undefined {
   const progressing = findCondition(status.conditions, "Progressing");
   if (!hasDeadline(deployment) || deployment.spec?.paused || !progressing) return undefined;
-  if (progressing.reason === canaryReason) return undefined;
+  if (progressing.reason === canaryReason || progressing.reason === "NewReplicaSetAvailable") return undefined;
   if (isComplete(deployment, status) || progressing.reason === "ProgressDeadlineExceeded") return undefined;
   const sinceMs = parseTime(progressing.lastUpdateTime) ?? nowMs;
   // Condition timestamps are truncated to seconds, so add one second to be sure that the deadline has passed.

@@ -1,14 +1,21 @@
-/** The Job controller. Executes the plan from plan.ts. */
+/**
+ * The Job controller. Executes the plan from plan.ts.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/job
+ */
 import { controllerOf, keyOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl } from "../shared/pod-control.ts";
 import { byControllerUid, indexPods } from "../shared/pods.ts";
-import { ifFound, removeFinalizer, writeStatus } from "../shared/writes.ts";
+import { ifFound, removeFinalizer, writeAll, writeStatus } from "../shared/writes.ts";
+import type { RecentFailures } from "./backoff.ts";
 import { isTracked, trackingFinalizer } from "./job-pod.ts";
+import { isFinished } from "./outcome.ts";
 import { planJob } from "./plan.ts";
 
 const { jobs: jobResource, pods: podResource } = resourceReferences;
@@ -32,17 +39,41 @@ export const jobController = defineController({
     const pods = indexPods(informers.informer(podResource));
     const podControl = createPodControl({ client, recorder, pods });
     const selectorOf = ({ spec }: Job) => spec?.selector;
-    const ownedPods = createOwnedPods({ client, resource: jobResource, owners: jobs, pods, podControl, selectorOf });
+    const ownedPods = createOwnedPods({
+      client,
+      resource: jobResource,
+      owners: jobs,
+      pods,
+      podControl,
+      selectorOf,
+      finalizer: trackingFinalizer,
+    });
     // Counts are added to the stored status, so a stale status would count pods twice.
     const writtenStatuses = createOwnWrites(jobs);
+    const recentFailures = new Map<string, RecentFailures>();
+    jobs.subscribe(({ type, object }) => {
+      if (type === "deleted") recentFailures.delete(object.metadata.uid!);
+    });
+
+    /** Succeeds even if the pod has changed. A surplus pod that kept its finalizer would count as a failure. */
+    async function untrack({ metadata: { name = "", namespace, uid } }: Pod): Promise<void> {
+      const patch = { metadata: { uid, "$deleteFromPrimitiveList/finalizers": [trackingFinalizer] } };
+      await ifFound(client.patch(podResource, { name, namespace }, patch, { type: "strategic" }));
+    }
+
     return {
       watches: [watch(pods, ownedPods.keysFor)],
       memories: [podControl.written, writtenStatuses],
       async reconcile(job, key) {
-        if ((job.spec?.managedBy ?? ownName) !== ownName) return;
-        const plan = planJob({ job, pods: await ownedPods.of(key, job), nowMs: world.clock.now() });
-        const untracked = [...plan.untrack, ...plan.deleteUncounted].filter(isTracked);
-        await Promise.all(untracked.map((pod) => removeFinalizer(client, podResource, pod, trackingFinalizer)));
+        if ((job.spec?.managedBy ?? ownName) !== ownName || podControl.hasPendingDeletions(job)) return;
+        const uid = job.metadata.uid!;
+        // A finished Job neither adopts nor releases pods.
+        const owned = isFinished(job) ? pods.byIndex(byControllerUid, uid) : await ownedPods.of(key, job);
+        const plan = planJob({ job, pods: owned, recentFailures: recentFailures.get(uid), nowMs: world.clock.now() });
+        if (plan.recentFailures?.size && jobs.get(key)?.metadata.uid === uid)
+          recentFailures.set(uid, plan.recentFailures);
+        else recentFailures.delete(uid);
+        await writeAll([...plan.untrack, ...plan.deleteUncounted].filter(isTracked), untrack);
         const failure =
           (await podControl.delete(job, [...plan.deleteUncounted, ...plan.deleteCounted])) ??
           (await podControl.create(key, job, plan.create));
@@ -80,7 +111,8 @@ export const jobOrphansController = defineController({
       async reconcile(pod) {
         const owner = controllerOf(pod);
         if (!isTracked(pod)) return;
-        if (owner && (owner.kind !== "Job" || (await exists(owner, pod.metadata.namespace)))) return;
+        const isOfJob = owner?.apiVersion === "batch/v1" && owner.kind === "Job";
+        if (owner && (!isOfJob || (await exists(owner, pod.metadata.namespace)))) return;
         await removeFinalizer(client, podResource, pod, trackingFinalizer);
       },
     };

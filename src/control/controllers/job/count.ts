@@ -11,8 +11,17 @@
 import { formatIndexes, readIndexes } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { isPodActive } from "../shared/pods.ts";
 import { applyFailurePolicy, type FailurePolicyResult } from "./failure-policy.ts";
-import { earlierFailuresOf, hasFailed, hasSucceeded, indexOf, isIndexed, isTracked } from "./job-pod.ts";
+import {
+  earlierAttemptsOf,
+  earlierFailuresOf,
+  hasFailed,
+  hasSucceeded,
+  indexOf,
+  isIndexed,
+  isTracked,
+} from "./job-pod.ts";
 
 /** Maximum UIDs per uncounted list, to bound the object size. */
 const uncountedMax = 500;
@@ -33,14 +42,19 @@ export interface Count {
   };
   /** Pods whose finalizer can be removed, because the stored status accounts for them. */
   readonly untrack: readonly Pod[];
+  /**
+   * With `backoffLimitPerIndex`, the last failed pod of each index that will be retried. The pod stores the index's
+   * failure count, so it keeps its finalizer until a replacement has inherited the count.
+   */
+  readonly awaitingRetry: ReadonlyMap<number, Pod>;
   /** True while some pods are uncounted, which keeps the Job from finishing. */
   readonly isOpen: boolean;
   /** Set if a podFailurePolicy rule fails the whole Job. */
   readonly jobFailure: FailurePolicyResult | undefined;
 }
 
-/** If `isOver` is set, the outcome is already decided and running pods count as failures. */
-export function countPods(job: Job, pods: readonly Pod[], isOver: boolean): Count {
+/** Pods that are still running count as failures if the `outcome` is Failed, and not at all if it is Complete. */
+export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | "Failed" | undefined): Count {
   const { status = {}, spec } = job;
   const completions = spec?.completions ?? 0;
   const indexed = isIndexed(job);
@@ -62,36 +76,34 @@ export function countPods(job: Job, pods: readonly Pod[], isOver: boolean): Coun
   };
   const known = new Set([...listed.succeeded, ...listed.failed]);
   const untrack = [...known].map((uid) => tracked.get(uid)!);
+  const isEnding = outcome !== undefined || job.metadata.deletionTimestamp !== undefined;
+  const newlyFailed: Pod[] = [];
   let jobFailure: FailurePolicyResult | undefined;
 
   for (const [uid, pod] of tracked) {
     if (known.has(uid)) continue;
-    const index = indexOf(pod);
-    const isForeign = indexed && (index === undefined || index >= completions);
+    const index = indexOf(job, pod);
+    const isForeign = indexed && index === undefined;
     if (hasSucceeded(pod)) {
       if (!indexed) listed.succeeded.push(uid);
       else if (isForeign || storedIndexes.has(index!)) untrack.push(pod);
       else completedIndexes.add(index!);
-    } else if (hasFailed(job, pod) || isOver) {
+    } else if (hasFailed(job, pod) || outcome === "Failed") {
       const policy = applyFailurePolicy(job, pod);
       if (policy.action === "FailJob") jobFailure ??= policy;
       if (isForeign || policy.action === "Ignore") untrack.push(pod);
-      else listed.failed.push(uid);
+      else newlyFailed.push(pod);
       if (!isForeign && hasIndexFailed(job, pod, policy)) failedIndexes.add(index!);
+    } else if (isEnding) {
+      untrack.push(pod);
     }
   }
   for (const index of completedIndexes) failedIndexes.delete(index);
 
-  /**
-   * The failure count of a completion index is stored on that index's pod. The pod must therefore be kept until a
-   * replacement pod has inherited the count.
-   */
-  const isNeeded = (pod: Pod): boolean => {
-    const index = indexOf(pod);
-    if (spec?.backoffLimitPerIndex === undefined || index === undefined || index >= completions) return false;
-    if (completedIndexes.has(index) || failedIndexes.has(index)) return false;
-    return !pods.some((each) => indexOf(each) === index && earlierFailuresOf(each) > earlierFailuresOf(pod));
-  };
+  const awaitingRetry = lastFailedPods(job, isEnding ? [] : pods, completedIndexes.union(failedIndexes));
+  const held = new Set(awaitingRetry.values());
+  const failed = settled.failed + listed.failed.length + newlyFailed.length;
+  for (const pod of newlyFailed) if (!held.has(pod)) listed.failed.push(pod.metadata.uid!);
   const uncounted = {
     succeeded: listed.succeeded.slice(0, uncountedMax),
     failed: listed.failed.slice(0, uncountedMax),
@@ -99,7 +111,7 @@ export function countPods(job: Job, pods: readonly Pod[], isOver: boolean): Coun
   const succeeded = indexed ? completedIndexes.size : settled.succeeded;
   return {
     succeeded: indexed ? completedIndexes.size : settled.succeeded + listed.succeeded.length,
-    failed: settled.failed + listed.failed.length,
+    failed,
     completedIndexes,
     failedIndexes,
     status: {
@@ -112,14 +124,28 @@ export function countPods(job: Job, pods: readonly Pod[], isOver: boolean): Coun
         ...(uncounted.failed.length > 0 ? { failed: uncounted.failed } : {}),
       },
     },
-    untrack: isOver ? untrack : untrack.filter((pod) => !isNeeded(pod)),
+    untrack: untrack.filter((pod) => !held.has(pod)),
+    awaitingRetry,
     isOpen: tracked.size > 0 || uncounted.succeeded.length + uncounted.failed.length > 0,
     jobFailure,
   };
 }
 
+function lastFailedPods(job: Job, pods: readonly Pod[], finishedIndexes: ReadonlySet<number>): Map<number, Pod> {
+  const last = new Map<number, Pod>();
+  if (job.spec?.backoffLimitPerIndex === undefined) return last;
+  for (const [index, ofIndex] of Map.groupBy(pods, (pod) => indexOf(job, pod))) {
+    if (index === undefined || finishedIndexes.has(index) || ofIndex.some(isPodActive)) continue;
+    const [pod] = ofIndex
+      .filter((each) => isTracked(each) && hasFailed(job, each))
+      .sort((a, b) => earlierAttemptsOf(b) - earlierAttemptsOf(a));
+    if (pod) last.set(index, pod);
+  }
+  return last;
+}
+
 function hasIndexFailed(job: Job, pod: Pod, { action }: FailurePolicyResult): boolean {
   const limit = job.spec?.backoffLimitPerIndex;
-  if (limit === undefined || action === "Ignore") return false;
+  if (limit === undefined || action === "Ignore" || !hasFailed(job, pod)) return false;
   return action === "FailIndex" || earlierFailuresOf(pod) >= limit;
 }

@@ -1,5 +1,5 @@
 /** Builds Job pods and reads their indexes and results. Pure. */
-import { parseTime } from "#api/index.ts";
+import { findCondition, isSidecar, parseTime } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
@@ -9,6 +9,9 @@ import { podFromTemplate } from "../shared/pod-control.ts";
 export const trackingFinalizer = "batch.kubernetes.io/job-tracking";
 const indexAnnotation = "batch.kubernetes.io/job-completion-index";
 const failureCountAnnotation = "batch.kubernetes.io/job-index-failure-count";
+const ignoredCountAnnotation = "batch.kubernetes.io/job-index-ignored-failure-count";
+/** The API server cuts a longer `generateName`, which would remove the index from the pod's name. */
+const generateNameLengthMax = 58;
 
 export const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === "Indexed";
 export const isTracked = ({ metadata }: Pod): boolean => metadata.finalizers?.includes(trackingFinalizer) ?? false;
@@ -17,6 +20,8 @@ interface IndexToRun {
   readonly index: number;
   /** Number of earlier failures for this index. */
   readonly failures: number;
+  /** Number of further failures that the podFailurePolicy ignored. */
+  readonly ignored?: number;
 }
 
 /** `of` is undefined if the Job is not indexed. */
@@ -24,23 +29,25 @@ export function newJobPod(job: Job, of: IndexToRun | undefined): Pod {
   const pod = podFromTemplate(job, resourceReferences.jobs, job.spec?.template);
   const { metadata } = pod;
   const { name } = job.metadata;
-  const finalizers = [...(metadata.finalizers ?? []), trackingFinalizer];
-  if (!of) return { ...pod, metadata: { ...metadata, generateName: `${name}-`, finalizers } };
+  const finalizers = [...new Set(metadata.finalizers).add(trackingFinalizer)];
+  if (!of) return { ...pod, metadata: { ...metadata, finalizers } };
   const index = String(of.index);
   const annotations = {
     ...metadata.annotations,
     [indexAnnotation]: index,
     ...(job.spec?.backoffLimitPerIndex === undefined ? {} : { [failureCountAnnotation]: String(of.failures) }),
+    ...(of.ignored ? { [ignoredCountAnnotation]: String(of.ignored) } : {}),
   };
   const labels = { ...metadata.labels, [indexAnnotation]: index };
+  const generateName = `${name!.slice(0, generateNameLengthMax - `-${index}-`.length)}-${index}-`;
   const spec = pod.spec!;
   return {
     ...pod,
-    metadata: { ...metadata, generateName: `${name}-${index}-`, finalizers, annotations, labels },
+    metadata: { ...metadata, generateName, finalizers, annotations, labels },
     spec: {
       ...spec,
       // With a headless Service, pods find each other by this name.
-      hostname: spec.hostname || `${name}-${index}`,
+      hostname: `${name}-${index}`,
       containers: spec.containers.map(withIndex),
       ...(spec.initContainers ? { initContainers: spec.initContainers.map(withIndex) } : {}),
     },
@@ -50,17 +57,24 @@ export function newJobPod(job: Job, of: IndexToRun | undefined): Pod {
 function withIndex(container: Container): Container {
   const name = "JOB_COMPLETION_INDEX";
   if (container.env?.some((each) => each.name === name)) return container;
-  const fieldRef = { fieldPath: `metadata.annotations['${indexAnnotation}']` };
+  const fieldRef = { fieldPath: `metadata.labels['${indexAnnotation}']` };
   return { ...container, env: [...(container.env ?? []), { name, valueFrom: { fieldRef } }] };
 }
 
-export function indexOf({ metadata }: Pod): number | undefined {
-  const text = metadata.annotations?.[indexAnnotation];
+function numberIn({ metadata }: Pod, annotation: string): number | undefined {
+  const text = metadata.annotations?.[annotation];
   return text !== undefined && /^\d{1,10}$/.test(text) ? Number(text) : undefined;
 }
 
-export const earlierFailuresOf = ({ metadata }: Pod): number =>
-  Number(metadata.annotations?.[failureCountAnnotation] ?? 0);
+/** Returns undefined if the pod has no index, or if the Job has since been scaled down below it. */
+export function indexOf({ spec }: Job, pod: Pod): number | undefined {
+  const index = numberIn(pod, indexAnnotation);
+  return index !== undefined && index < (spec?.completions ?? 0) ? index : undefined;
+}
+
+export const earlierFailuresOf = (pod: Pod): number => numberIn(pod, failureCountAnnotation) ?? 0;
+export const ignoredFailuresOf = (pod: Pod): number => numberIn(pod, ignoredCountAnnotation) ?? 0;
+export const earlierAttemptsOf = (pod: Pod): number => earlierFailuresOf(pod) + ignoredFailuresOf(pod);
 
 export const hasSucceeded = ({ status }: Pod): boolean => status?.phase === "Succeeded";
 
@@ -71,10 +85,19 @@ export function hasFailed(job: Job, pod: Pod): boolean {
   return pod.metadata.deletionTimestamp !== undefined;
 }
 
-export function finishedAtMs(pod: Pod): number {
-  const ends = (pod.status?.containerStatuses ?? []).map((each) => parseTime(each.state?.terminated?.finishedAt) ?? 0);
-  const { deletionTimestamp, creationTimestamp } = pod.metadata;
-  return Math.max(0, ...ends) || (parseTime(deletionTimestamp) ?? parseTime(creationTimestamp) ?? 0);
+/** Returns when the last container exited or, if some never did, when the pod became unready or was deleted. */
+export function finishedAtMs({ metadata, spec, status }: Pod): number {
+  const sidecars = new Set(spec?.initContainers?.filter(isSidecar).map(({ name }) => name));
+  const exits = [
+    ...(status?.containerStatuses ?? []),
+    ...(status?.initContainerStatuses ?? []).filter(({ name }) => sidecars.has(name)),
+  ].map(({ state }) => parseTime(state?.terminated?.finishedAt));
+  if (exits.length > 0 && exits.every((each) => each !== undefined)) return Math.max(...exits);
+  const ready = findCondition(status?.conditions, "Ready");
+  const unreadyMs = ready?.status === "False" ? parseTime(ready.lastTransitionTime) : undefined;
+  const deadlineMs = parseTime(metadata.deletionTimestamp);
+  const deletedMs = deadlineMs && deadlineMs - Number(metadata.deletionGracePeriodSeconds ?? 0) * 1_000;
+  return unreadyMs ?? deletedMs ?? parseTime(metadata.creationTimestamp) ?? 0;
 }
 
 /** Returns the total container restarts, which count as failures. */

@@ -2,7 +2,7 @@
 import { findCondition, isConditionTrue, parseTime, readIndexes } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { isPodActive } from "../shared/pods.ts";
+import { isPodActive, isPodTerminal } from "../shared/pods.ts";
 import type { Count } from "./count.ts";
 import { isIndexed, restartsOf } from "./job-pod.ts";
 
@@ -57,7 +57,7 @@ function failureOf(job: Job, pods: readonly Pod[], count: Count, nowMs: number):
 /** With restartPolicy OnFailure, container restarts also count toward the backoff limit. */
 function hasRestartedTooOften({ spec }: Job, pods: readonly Pod[]): boolean {
   if (spec?.template.spec?.restartPolicy !== "OnFailure") return false;
-  const restarts = pods.filter(isPodActive).reduce((sum, pod) => sum + restartsOf(pod), 0);
+  const restarts = pods.filter((pod) => !isPodTerminal(pod)).reduce((sum, pod) => sum + restartsOf(pod), 0);
   const limit = spec.backoffLimit ?? 6;
   return limit === 0 ? restarts > 0 : restarts >= limit;
 }
@@ -74,7 +74,7 @@ function completionOf(job: Job, pods: readonly Pod[], count: Count): JobOutcome 
   const rule = (successPolicy?.rules ?? []).findIndex(({ succeededIndexes, succeededCount }) => {
     const wanted = succeededIndexes === undefined ? undefined : readIndexes(succeededIndexes, completions ?? 0);
     const met = [...count.completedIndexes].filter((index) => wanted?.has(index) ?? true).length;
-    return met >= (succeededCount ?? wanted?.size ?? Number.POSITIVE_INFINITY);
+    return met > 0 && (met === wanted?.size || met >= (succeededCount ?? Number.POSITIVE_INFINITY));
   });
   if (rule >= 0 && isIndexed(job)) {
     return { type: "Complete", reason: "SuccessPolicy", message: `Matched rules at index ${rule}` };

@@ -3,7 +3,8 @@ import { formatIndexes, formatTime, readIndexes } from "#api/index.ts";
 import type { Job, JobSpec, JobStatus } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
-import { newJobPod } from "./job-pod.ts";
+import type { RecentFailures } from "./backoff.ts";
+import { finishedAtMs, newJobPod } from "./job-pod.ts";
 import { planJob } from "./plan.ts";
 
 const second = 1_000;
@@ -14,6 +15,7 @@ class Play {
   pods: Pod[] = [];
   nowMs = startMs;
   events: string[] = [];
+  recentFailures: RecentFailures | undefined;
   #made = 0;
 
   constructor(spec: Partial<JobSpec> = {}, status: JobStatus = {}) {
@@ -37,7 +39,8 @@ class Play {
   }
 
   step(): void {
-    const plan = planJob({ job: this.job, pods: this.pods, nowMs: this.nowMs });
+    const plan = planJob(this);
+    this.recentFailures = plan.recentFailures;
     const gone = new Set<Pod>(plan.deleteUncounted);
     const finalizers = (pod: Pod) => (plan.untrack.includes(pod) ? [] : pod.metadata.finalizers!);
     const deletionTimestamp = formatTime(this.nowMs);
@@ -186,8 +189,8 @@ describe("by index", () => {
 
   test("backoffLimitPerIndex fails one index only", () => {
     const play = new Play({ ...indexed, backoffLimitPerIndex: 1, backoffLimit: 2 ** 31 - 1 }).settle();
-    expect(play.end("Failed", ["p0"]).active).toEqual(["1", "2"]);
-    expect(play.end("Succeeded").active).toEqual(["3"]);
+    expect(play.end("Failed", ["p0"]).active).toEqual(["1"]);
+    expect(play.end("Succeeded").end("Succeeded").active).toEqual(["3"]);
     expect(play.later(10).active).toEqual(["3", "0"]);
     play.end("Failed", ["p4"]);
     expect(play.job.status).toMatchObject({ failedIndexes: "0", failed: 2 });
@@ -200,6 +203,34 @@ describe("by index", () => {
     const play = new Play({ ...indexed, successPolicy }).settle().end("Succeeded", ["p1"]);
     expect(play.is).toBe("");
     expect(play.end("Succeeded", ["p0"]).settle().is).toEndWith("Complete:SuccessPolicy");
+    expect(play.job.status?.failed).toBeUndefined();
+  });
+
+  test("an ignored failure uses up no retry", () => {
+    const podFailurePolicy = {
+      rules: [{ action: "Ignore" as const, onExitCodes: { operator: "In" as const, values: [42] } }],
+    };
+    const play = new Play({ ...indexed, completions: 1, backoffLimitPerIndex: 1, podFailurePolicy }).settle();
+    expect(play.end("Failed", undefined, 42).later(10).end("Failed").later(19).active).toEqual([]);
+    expect(play.later(1).active).toEqual(["0"]);
+  });
+
+  test("a deleted Job releases all of its pods", () => {
+    const play = new Play({ ...indexed, backoffLimitPerIndex: 1 }).settle().end("Failed", ["p0"]);
+    play.job.metadata.deletionTimestamp = formatTime(play.nowMs);
+    expect(play.settle().pods.flatMap(({ metadata }) => metadata.finalizers)).toEqual([]);
+  });
+
+  test("with podReplacementPolicy Failed, a terminating pod counts for parallelism", () => {
+    const play = new Play({ ...indexed, podReplacementPolicy: "Failed" }).settle();
+    play.pods[0]!.metadata.deletionTimestamp = formatTime(play.nowMs);
+    expect(play.settle().active).toEqual(["1"]);
+  });
+
+  test("scaling down stops the removed indexes, even while others wait for a retry", () => {
+    const play = new Play(indexed).settle().end("Failed", ["p0"]);
+    Object.assign(play.job.spec!, { parallelism: 1, completions: 1 });
+    expect(play.later(10).active).toEqual(["0"]);
   });
 
   test("a pod knows its index", () => {
@@ -235,4 +266,15 @@ describe("a failure policy", () => {
 test("indexes as text", () => {
   expect(formatIndexes([7, 1, 3, 4, 5, 9, 10])).toBe("1,3-5,7,9,10");
   expect([...readIndexes("1,3-5,7,9,10", 10)]).toEqual([1, 3, 4, 5, 7, 9]);
+});
+
+test("the delay outlasts a pod that was deleted", () => {
+  const play = new Play().settle();
+  play.pods[0]!.metadata.deletionTimestamp = formatTime(play.nowMs);
+  expect(play.later(9).pods).toEqual([]);
+  expect(play.later(1).active).toEqual(["p1"]);
+});
+
+test("a pod whose containers never ran has finished when it became unready", () => {
+  expect(finishedAtMs(testPod("a", { phase: "Failed", readySinceMs: startMs + second }))).toBe(startMs + second);
 });

@@ -8,21 +8,23 @@
 import { findCondition, formatTime, setCondition } from "#api/index.ts";
 import type { Job, JobCondition, JobStatus } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { exactBackoffMs, isFromFuture } from "#lib/base/index.ts";
-import { isPodActive, isPodReady, isPodTerminal } from "../shared/pods.ts";
-import { rankForDeletion } from "../replicaset/ranking.ts";
+import { isPodActive, isPodReady, isPodTerminating } from "../shared/pods.ts";
+import { rankByProgress } from "../replicaset/ranking.ts";
+import { indexBackoffMs, jobBackoffMs, type RecentFailures, recentFailuresOf } from "./backoff.ts";
 import { countPods, type Count } from "./count.ts";
-import { earlierFailuresOf, finishedAtMs, hasFailed, hasSucceeded, indexOf, isIndexed, newJobPod } from "./job-pod.ts";
+import { applyFailurePolicy } from "./failure-policy.ts";
+import { earlierFailuresOf, ignoredFailuresOf, indexOf, isIndexed, isTracked, newJobPod } from "./job-pod.ts";
 import { deadlineInMs, interimConditionOf, isFinished, outcomeOf, decidedOutcome, type JobOutcome } from "./outcome.ts";
 
 /** Maximum pods created or deleted per reconcile. */
 const burst = 500;
-const podBackoff = { initialMs: 10_000, maxMs: 10 * 60_000 };
 
 export interface JobFacts {
   readonly job: Job;
   /** Pods controlled by the Job, including finished and terminating pods. */
   readonly pods: readonly Pod[];
+  /** From the previous plan, if this process made one. */
+  readonly recentFailures?: RecentFailures | undefined;
   readonly nowMs: number;
 }
 
@@ -30,12 +32,13 @@ export interface JobPlan {
   readonly create: readonly Pod[];
   /** Surplus pods. They do not count as failures. */
   readonly deleteUncounted: readonly Pod[];
-  /** Pods still running when the outcome is decided. They count as failures. */
+  /** Pods still running when the outcome is decided. They count as failures if the Job has failed. */
   readonly deleteCounted: readonly Pod[];
   /** Pods whose finalizer can be removed, because the stored status accounts for them. */
   readonly untrack: readonly Pod[];
   readonly status: JobStatus;
   readonly events: readonly JobEvent[];
+  readonly recentFailures?: RecentFailures;
   readonly requeueAfterMs?: number;
 }
 
@@ -53,25 +56,26 @@ interface PodsPlan {
 
 export function planJob(facts: JobFacts): JobPlan {
   const { job, pods, nowMs } = facts;
-  const decided = decidedOutcome(job);
-  const count = countPods(job, pods, decided !== undefined || isFinished(job));
   if (isFinished(job)) {
     return {
       create: [],
       deleteUncounted: [],
       deleteCounted: [],
-      untrack: count.untrack,
+      untrack: pods.filter(isTracked),
       status: job.status!,
       events: [],
     };
   }
-  const outcome = decided ?? (job.metadata.deletionTimestamp ? undefined : outcomeOf(job, pods, count, nowMs));
+  const countSoFar = countPods(job, pods, undefined);
+  const outcome = decidedOutcome(job) ?? outcomeOf(job, pods, countSoFar, nowMs);
+  const count = outcome ? countPods(job, pods, outcome.type) : countSoFar;
+  const recentFailures = recentFailuresOf(job, pods, facts.recentFailures);
   const active = pods.filter(isPodActive);
   const isIdle = outcome !== undefined || job.metadata.deletionTimestamp !== undefined;
   const { create, deleteUncounted, waitMs }: PodsPlan = isIdle
     ? { create: [], deleteUncounted: [] }
-    : planPods(facts, count, active);
-  const isOver = outcome !== undefined && !count.isOpen && active.length === 0 && !pods.some(isTerminating);
+    : planPods(facts, count, recentFailures);
+  const isOver = outcome !== undefined && !count.isOpen && active.length === 0 && !pods.some(isPodTerminating);
   const { conditions, events, isResumed } = planConditions(facts, outcome, isOver);
   // The activeDeadlineSeconds timer starts with the first pods, and resets when a suspended Job is resumed.
   const begun = isResumed ? undefined : job.status?.startTime;
@@ -85,84 +89,62 @@ export function planJob(facts: JobFacts): JobPlan {
     untrack: count.untrack,
     status: planStatus(facts, { count, active, conditions, startTime, isComplete }),
     events,
+    recentFailures,
     ...(waits.length > 0 && !outcome ? { requeueAfterMs: Math.min(...waits) } : {}),
   };
 }
 
-function planPods(facts: JobFacts, count: Count, active: readonly Pod[]): PodsPlan {
+function planPods(facts: JobFacts, count: Count, failures: RecentFailures): PodsPlan {
   const { job, pods, nowMs } = facts;
+  const active = pods.filter(isPodActive);
   const { parallelism = 1, completions, suspend } = job.spec ?? {};
   if (suspend) return { create: [], deleteUncounted: active.slice(0, burst) };
   const left =
     completions === undefined ? (count.succeeded > 0 ? active.length : parallelism) : completions - count.succeeded;
   const wanted = Math.max(0, Math.min(parallelism, left));
-  if (isIndexed(job)) return planIndexes(facts, count, active, wanted);
-  if (active.length > wanted) {
-    const surplus = rankForDeletion(active, active, nowMs).slice(0, Math.min(active.length - wanted, burst));
-    return { create: [], deleteUncounted: surplus };
-  }
-  const missing = Math.min(wanted - active.length - waitedFor(job, pods).length, burst);
+  const surplus = surplusOf(job, active, wanted);
+  if (surplus.length > 0) return { create: [], deleteUncounted: surplus.slice(0, burst) };
+  const occupying =
+    job.spec?.podReplacementPolicy === "Failed" ? [...active, ...pods.filter(isPodTerminating)] : active;
+  const missing = Math.min(wanted - occupying.length, burst);
   if (missing <= 0) return { create: [], deleteUncounted: [] };
-  const waitMs = backOffMs(job, pods, nowMs);
+  const waitMs = job.spec?.backoffLimitPerIndex === undefined ? jobBackoffMs(failures, nowMs) : 0;
   if (waitMs > 0) return { create: [], deleteUncounted: [], waitMs };
+  if (isIndexed(job)) return planIndexes(facts, count, occupying, missing);
   return { create: Array.from({ length: missing }, () => newJobPod(job, undefined)), deleteUncounted: [] };
 }
 
-/** Returns terminating pods that must not be replaced until they have terminated. */
-function waitedFor(job: Job, pods: readonly Pod[]): readonly Pod[] {
-  return job.spec?.podReplacementPolicy === "Failed" ? pods.filter(isTerminating) : [];
+/** Returns the pods with an invalid or duplicate index, and the least advanced pods beyond the `wanted` number. */
+function surplusOf(job: Job, active: readonly Pod[], wanted: number): readonly Pod[] {
+  const beyond = (count: number, pods: readonly Pod[]) =>
+    pods.length > count ? rankByProgress(pods).slice(0, pods.length - count) : [];
+  if (!isIndexed(job)) return beyond(wanted, active);
+  const byIndex = Map.groupBy(active, (pod) => indexOf(job, pod));
+  const useless = new Set([...byIndex].flatMap(([index, pods]) => (index === undefined ? pods : beyond(1, pods))));
+  const useful = active.filter((pod) => !useless.has(pod)).sort((a, b) => indexOf(job, a)! - indexOf(job, b)!);
+  return [...useless, ...beyond(wanted, useful)];
 }
 
-const isTerminating = (pod: Pod): boolean => pod.metadata.deletionTimestamp !== undefined && !isPodTerminal(pod);
-
-/** Plans one active pod for each of the lowest unfinished indexes. */
-function planIndexes(facts: JobFacts, count: Count, active: readonly Pod[], wanted: number): PodsPlan {
-  const { job, pods, nowMs } = facts;
-  const isOpen = (index: number) => !count.completedIndexes.has(index) && !count.failedIndexes.has(index);
-  const running = new Set<number>();
-  const surplus: Pod[] = [];
-  for (const pod of active.toSorted((a, b) => (indexOf(a) ?? 0) - (indexOf(b) ?? 0))) {
-    const index = indexOf(pod);
-    if (index === undefined || !isOpen(index) || running.has(index) || running.size >= wanted) surplus.push(pod);
-    else running.add(index);
-  }
-  const deleteUncounted = surplus.slice(0, burst);
-  // With backoffLimitPerIndex, each index has its own backoff.
-  const isByIndex = job.spec?.backoffLimitPerIndex !== undefined;
-  const pauseMs = isByIndex ? 0 : backOffMs(job, pods, nowMs);
-  if (pauseMs > 0) return { create: [], deleteUncounted, waitMs: pauseMs };
-
-  const leaving = new Set(waitedFor(job, pods).map(indexOf));
-  const past = Map.groupBy(pods, indexOf);
+/** Plans pods for the lowest indexes that need one. An index that waits for its backoff keeps its place. */
+function planIndexes({ job, nowMs }: JobFacts, count: Count, occupying: readonly Pod[], missing: number): PodsPlan {
+  const occupied = new Set(occupying.map((pod) => indexOf(job, pod)));
   const waits: number[] = [];
   const create: Pod[] = [];
-  const spare = Math.min(wanted - running.size, burst);
-  for (let index = 0; index < (job.spec?.completions ?? 0) && create.length < spare; index++) {
-    if (running.has(index) || leaving.has(index) || !isOpen(index)) continue;
-    const earlier = past.get(index) ?? [];
-    const waitMs = isByIndex ? backOffMs(job, earlier, nowMs) : 0;
+  for (let index = 0; index < (job.spec?.completions ?? 0) && create.length + waits.length < missing; index++) {
+    if (occupied.has(index) || count.completedIndexes.has(index) || count.failedIndexes.has(index)) continue;
+    const failed = count.awaitingRetry.get(index);
+    const waitMs = failed ? indexBackoffMs(failed, nowMs) : 0;
     if (waitMs > 0) waits.push(waitMs);
-    else create.push(newJobPod(job, { index, failures: failuresOf(job, earlier) }));
+    else create.push(newJobPod(job, { index, ...failureCountsAfter(job, failed) }));
   }
-  return { create, deleteUncounted, ...(waits.length > 0 ? { waitMs: Math.min(...waits) } : {}) };
+  return { create, deleteUncounted: [], ...(waits.length > 0 ? { waitMs: Math.min(...waits) } : {}) };
 }
 
-function failuresOf(job: Job, pods: readonly Pod[]): number {
-  return Math.max(0, ...pods.filter((pod) => hasFailed(job, pod)).map((pod) => earlierFailuresOf(pod) + 1));
-}
-
-/**
- * Returns the remaining backoff, which doubles with each failure since the last success: 10 s, 20 s, … up to 10
- * minutes.
- */
-function backOffMs(job: Job, pods: readonly Pod[], nowMs: number): number {
-  const lastSuccess = Math.max(0, ...pods.filter(hasSucceeded).map(finishedAtMs));
-  const failures = pods.filter((pod) => pod.status?.phase === "Failed" && hasFailed(job, pod)).map(finishedAtMs);
-  const since = failures.filter((atMs) => atMs >= lastSuccess);
-  if (since.length === 0) return 0;
-  const delayMs = exactBackoffMs(podBackoff, since.length - 1);
-  const lastMs = Math.max(...since);
-  return isFromFuture(lastMs, nowMs) ? 0 : Math.max(0, lastMs + delayMs - nowMs);
+function failureCountsAfter(job: Job, failed: Pod | undefined) {
+  if (!failed) return { failures: 0 };
+  const counts = { failures: earlierFailuresOf(failed), ignored: ignoredFailuresOf(failed) };
+  counts[applyFailurePolicy(job, failed).action === "Ignore" ? "ignored" : "failures"] += 1;
+  return counts;
 }
 
 function planConditions({ job, nowMs }: JobFacts, outcome: JobOutcome | undefined, isOver: boolean) {
@@ -211,7 +193,7 @@ function planStatus(
     ...(isComplete ? { completionTime: formatTime(nowMs) } : {}),
     ...(active.length > 0 ? { active: active.length } : {}),
     ready: active.filter(isPodReady).length,
-    terminating: pods.filter(isTerminating).length,
+    terminating: pods.filter(isPodTerminating).length,
     ...count.status,
   };
 }

@@ -1,4 +1,8 @@
-/** Deletes finished Jobs when their `ttlSecondsAfterFinished` has passed (KEP-592). */
+/**
+ * Deletes finished Jobs when their `ttlSecondsAfterFinished` has passed (KEP-592).
+ *
+ * @see k8s.io/kubernetes/pkg/controller/ttlafterfinished
+ */
 import { findCondition, parseTime } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";

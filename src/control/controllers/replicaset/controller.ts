@@ -1,10 +1,15 @@
-/** Maintains the replica count and status of ReplicaSets and of their predecessor, ReplicationControllers. */
+/**
+ * Maintains the replica count and status of ReplicaSets and of their predecessor, ReplicationControllers.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/replicaset
+ * @see k8s.io/kubernetes/pkg/controller/replication
+ */
 import { controllerOf } from "#api/index.ts";
 import type { ReplicaSet, ReplicaSetStatus } from "#api/types/apps.v1.ts";
 import type { Pod, ReplicationController, ReplicationControllerStatus } from "#api/types/core.v1.ts";
 import { resourceReferences, type ResourceReference } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type ControllerDescriptor } from "../controller.ts";
-import { byControllerUid, controllerUidIndex, indexPods } from "../shared/pods.ts";
+import { byControllerUid, controllerUidIndex, indexPods, isPodTerminal } from "../shared/pods.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, podFromTemplate } from "../shared/pod-control.ts";
 import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
@@ -61,7 +66,15 @@ function replicatedController<T extends Replicated>(
       owners.addIndex(byControllerUid, controllerUidIndex);
       const podControl = createPodControl({ client, recorder, pods });
       const selectorOf = (owner: T) => view(owner).spec?.selector;
-      const ownedPods = createOwnedPods({ client, resource, owners, pods, podControl, selectorOf });
+      const ownedPods = createOwnedPods({
+        client,
+        resource,
+        owners,
+        pods,
+        podControl,
+        selectorOf,
+        ignores: isPodTerminal,
+      });
       const podCounter = new PodCounter(pods, resource.kind);
       const cordoned = new CordonedPods({ owners, pods, nodes: informers.informer(resourceReferences.nodes) });
       const throttle = new Throttle(world.clock, podsPerMsCounted);
@@ -109,7 +122,9 @@ function replicatedController<T extends Replicated>(
           const plan = planReplicas(facts);
           const isCounting = plan.create === 0 && plan.remove.length === 0;
           if (isCounting) throttle.ran(key, counts.active, crowding.delayMsAfter(key, world.clock.monotonicMs()));
-          const wanted = Array.from({ length: plan.create }, () => podFrom(resource, owner));
+          const wanted = Array.from({ length: plan.create }, () =>
+            podFromTemplate(owner, resource, owner.spec?.template),
+          );
           const failure =
             (await podControl.create(key, owner, wanted)) ?? (await podControl.delete(owner, plan.remove));
           // Skip the status write. The pods' watch events trigger another reconcile, which writes it.
@@ -121,9 +136,4 @@ function replicatedController<T extends Replicated>(
       };
     },
   });
-}
-
-function podFrom<T extends Replicated>(resource: ResourceReference<T>, owner: T): Pod {
-  const pod = podFromTemplate(owner, resource, owner.spec?.template);
-  return { ...pod, metadata: { ...pod.metadata, generateName: `${owner.metadata.name}-` } };
 }

@@ -1,7 +1,7 @@
 /** Counts a ReplicaSet's pods by state. Pure. */
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { availableInMs, isPodActive, isPodReady } from "../shared/pods.ts";
+import { availableInMs, isPodActive, isPodReady, isPodTerminating } from "../shared/pods.ts";
 
 /** All counts except `terminating` include only active pods. */
 export interface PodCounts {
@@ -29,7 +29,7 @@ export function countPods({ spec }: ReplicaSet, owned: readonly Pod[], nowMs: nu
     ready: active.filter(isPodReady).length,
     available: waits.filter((each) => each === 0).length,
     fullyLabeled: active.filter(({ metadata }) => hasLabels(metadata.labels, wanted)).length,
-    terminating: owned.filter(({ metadata }) => metadata.deletionTimestamp).length,
+    terminating: owned.filter(isPodTerminating).length,
     ...(Number.isFinite(soonest) ? { nextAvailableInMs: soonest } : {}),
   };
 }

@@ -6,7 +6,7 @@ import { controllerOf, selectorFromLabelSelector, selectorMatches } from "#api/i
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
-import { isPodActive, isPodReady } from "../shared/pods.ts";
+import { isPodActive, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { hasLabels, type PodCounts } from "./counts.ts";
 
 interface Tally {
@@ -52,7 +52,7 @@ export class PodCounter {
 
   #count(pod: Pod, by: 1 | -1): void {
     const owner = controllerOf(pod);
-    if (owner?.kind !== this.#ownerKind) return;
+    if (owner?.kind !== this.#ownerKind || isPodTerminal(pod)) return;
     let ofOwner = this.#podCounter.get(owner.uid);
     if (!ofOwner) this.#podCounter.set(owner.uid, (ofOwner = new Map()));
     const { labels = none } = pod.metadata;

@@ -22,6 +22,29 @@ export function rankForDeletion(pods: readonly Pod[], related: readonly Pod[], n
     .map((each) => each.pod);
 }
 
+/** Orders a Job's pods so that the least work is lost: by exact age, and regardless of deletion cost and node. */
+export function rankByProgress(pods: readonly Pod[]): readonly Pod[] {
+  const ranksOf = (pod: Pod) => [
+    ...startupRanks(pod),
+    -(readySinceMs(pod) ?? Number.MAX_SAFE_INTEGER),
+    -restarts(pod, "regular"),
+    -restarts(pod, "sidecar"),
+    -(parseTime(pod.metadata.creationTimestamp) ?? 0),
+  ];
+  return pods
+    .map((pod) => ({ pod, ranks: ranksOf(pod), tieBreak: "" }))
+    .sort(compare)
+    .map((each) => each.pod);
+}
+
+const phaseRanks: Record<string, number> = { Pending: 0, Unknown: 1, Running: 2 };
+
+const startupRanks = (pod: Pod): readonly number[] => [
+  pod.spec?.nodeName ? 1 : 0,
+  getKey(phaseRanks, pod.status?.phase ?? "Pending") ?? 0,
+  isPodReady(pod) ? 1 : 0,
+];
+
 interface RankedPod {
   readonly pod: Pod;
   /** Compared lexicographically. Lower ranks are deleted first. */
@@ -31,12 +54,9 @@ interface RankedPod {
 
 function rankedPod(pod: Pod, crowd: ReadonlyMap<string, number>, nowMs: number): RankedPod {
   const node = pod.spec?.nodeName;
-  const phases: Record<string, number> = { Pending: 0, Unknown: 1, Running: 2 };
   const ready = isPodReady(pod);
   const ranks = [
-    node ? 1 : 0,
-    getKey(phases, pod.status?.phase ?? "Pending") ?? 0,
-    ready ? 1 : 0,
+    ...startupRanks(pod),
     deletionCost(pod),
     -(crowd.get(node ?? "") ?? 0),
     ready ? ageBucket(readySinceMs(pod), nowMs) : 0,

@@ -1,5 +1,5 @@
 /** Applies the result of claim.ts by adding and removing owner references. */
-import { isReason, newControllerRef, type KubeObject } from "#api/index.ts";
+import { conflict, isReason, newControllerRef, type KubeObject } from "#api/index.ts";
 import { apiVersionOf, type Client, type ResourceReference } from "#api/client/index.ts";
 import type { Claim } from "./claim.ts";
 
@@ -9,25 +9,32 @@ export interface AdoptionOptions<O extends KubeObject, T extends KubeObject> {
   readonly ownerResource: ResourceReference<O>;
   readonly childResource: ResourceReference<T>;
   readonly claim: Claim<T>;
+  /** Added to adopted objects. */
+  readonly finalizer?: string | undefined;
 }
 
 /**
  * Returns the updated objects. Before adopting, confirms with the API server that the owner exists and is not
  * terminating. Otherwise the garbage collector would delete the adopted objects along with the owner.
+ *
+ * @throws Conflict if that check fails, so that the caller does not replace the objects that it could not adopt
  */
 export async function applyClaim<O extends KubeObject, T extends KubeObject>(
   options: AdoptionOptions<O, T>,
 ): Promise<readonly T[]> {
-  const { client, owner, ownerResource, childResource, claim } = options;
+  const { client, owner, ownerResource, childResource, claim, finalizer } = options;
   if (claim.adopt.length === 0 && claim.release.length === 0) return [];
-  const mayAdopt = claim.adopt.length > 0 && (await isStillThere(client, ownerResource, owner));
+  if (claim.adopt.length > 0 && !(await isStillThere(client, ownerResource, owner))) {
+    const { group, plural } = ownerResource;
+    throw conflict({ group, resource: plural }, owner.metadata.name!, "the owner has been deleted");
+  }
   const reference = newControllerRef(owner, { apiVersion: apiVersionOf(ownerResource), kind: ownerResource.kind });
 
-  const patchReferences = async (child: T, references: KubeObject["metadata"]["ownerReferences"]) => {
+  const patchMetadata = async (child: T, changes: KubeObject["metadata"]) => {
     const { name, namespace, uid, resourceVersion } = child.metadata;
     // The resourceVersion makes it safe to replace the whole list, because the server rejects the patch after a
     // concurrent change.
-    const patch = { metadata: { uid, resourceVersion, ownerReferences: references } };
+    const patch = { metadata: { uid, resourceVersion, ...changes } };
     try {
       return await client.patch(childResource, { name: name!, namespace }, patch, { type: "merge" });
     } catch (error) {
@@ -36,19 +43,19 @@ export async function applyClaim<O extends KubeObject, T extends KubeObject>(
     }
   };
   const writes = [
-    ...(mayAdopt ? claim.adopt : []).map((each) => patchReferences(each, [...ownersOf(each), reference])),
-    ...claim.release.map((each) =>
-      patchReferences(
-        each,
-        ownersOf(each).filter((other) => other.uid !== owner.metadata.uid),
-      ),
+    ...claim.adopt.map((each) =>
+      patchMetadata(each, {
+        ownerReferences: [...otherOwnersOf(each, owner), reference],
+        ...(finalizer && { finalizers: [...new Set(each.metadata.finalizers).add(finalizer)] }),
+      }),
     ),
+    ...claim.release.map((each) => patchMetadata(each, { ownerReferences: otherOwnersOf(each, owner) })),
   ];
   return (await Promise.all(writes)).filter((each) => each !== undefined);
 }
 
-function ownersOf(object: KubeObject) {
-  return object.metadata.ownerReferences ?? [];
+function otherOwnersOf({ metadata }: KubeObject, owner: KubeObject) {
+  return (metadata.ownerReferences ?? []).filter(({ uid }) => uid !== owner.metadata.uid);
 }
 
 async function isStillThere<O extends KubeObject>(client: Client, resource: ResourceReference<O>, owner: O) {

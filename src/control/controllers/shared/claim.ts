@@ -18,13 +18,14 @@ export function claimChildren<T extends KubeObject>(
   owner: KubeObject,
   selector: Selector,
   candidates: Iterable<T>,
+  accepts: (child: T) => boolean = () => true,
 ): Claim<T> {
   const claim = { owned: [] as T[], adopt: [] as T[], release: [] as T[] };
   const isLeaving = owner.metadata.deletionTimestamp !== undefined;
   for (const child of candidates) {
     const controller = controllerOf(child);
     if (controller && controller.uid !== owner.metadata.uid) continue;
-    const matches = selectorMatches(selector, child.metadata.labels);
+    const matches = selectorMatches(selector, child.metadata.labels) && accepts(child);
     if (controller && matches) claim.owned.push(child);
     else if (isLeaving) continue;
     else if (controller) claim.release.push(child);

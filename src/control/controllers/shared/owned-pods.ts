@@ -16,7 +16,10 @@ import { byControllerUid, byNamespace, namespaceIndex, orphansByNamespace } from
 import type { PodControl } from "./pod-control.ts";
 
 export interface OwnedPods<T extends KubeObject> {
-  /** Excludes pods that this controller has deleted but that are still in the informer. */
+  /**
+   * Excludes pods that this controller has deleted but that are still in the informer. A controller that waits for
+   * terminating pods must therefore check `PodControl.hasPendingDeletions` first.
+   */
   of(key: string, owner: T): Promise<readonly Pod[]>;
   /** Reports whether there are pods for the owner to adopt. */
   hasOrphans(owner: T): boolean;
@@ -34,15 +37,20 @@ export function createOwnedPods<T extends KubeObject>(options: {
   readonly selectorOf: (owner: T) => LabelSelector | undefined;
   /** An additional condition that pods must meet besides the selector. */
   readonly accepts?: (owner: T, pod: Pod) => boolean;
+  /** Pods that are neither returned, adopted nor released. */
+  readonly ignores?: (pod: Pod) => boolean;
+  /** Added to adopted pods. */
+  readonly finalizer?: string;
 }): OwnedPods<T> {
-  const { client, resource, owners, pods, podControl, selectorOf, accepts = () => true } = options;
+  const { client, resource, owners, pods, podControl, selectorOf, accepts = () => true, ignores, finalizer } = options;
   owners.addIndex(byNamespace, namespaceIndex);
 
   const claimOf = (owner: T, candidates: readonly Pod[]) =>
     claimChildren(
       owner,
       selectorFromLabelSelector(selectorOf(owner)),
-      candidates.filter((pod) => accepts(owner, pod)),
+      candidates.filter((pod) => !ignores?.(pod)),
+      (pod) => accepts(owner, pod),
     );
   const orphans = (owner: T) => pods.byIndex(orphansByNamespace, owner.metadata.namespace!);
 
@@ -60,6 +68,7 @@ export function createOwnedPods<T extends KubeObject>(options: {
         ownerResource: resource,
         childResource: resourceReferences.pods,
         claim,
+        finalizer,
       });
       for (const pod of changed) podControl.written.wrote(key, pod.metadata.resourceVersion);
       const adopted = changed.filter((pod) => isControlledBy(pod, owner));

@@ -2,7 +2,7 @@
  * Creates and deletes pods for controllers, records Events, and tracks writes that the informer does not reflect yet.
  */
 import { cloneJson, errorMessage } from "#lib/base/index.ts";
-import { isNamespaceTerminating, isReason, newControllerRef, type KubeObject } from "#api/index.ts";
+import { isNamespaceTerminating, isReason, keyOf, newControllerRef, type KubeObject } from "#api/index.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import {
   apiVersionOf,
@@ -76,7 +76,9 @@ export function createPodControl(of: {
   async function deletePod(owner: KubeObject, pod: Pod): Promise<void> {
     const { name, namespace, uid } = pod.metadata;
     try {
-      pendingDeletions.add(uid!, owner.metadata.uid!);
+      // If the informer has already seen a deletion, no further event may come to clear the entry.
+      const cached = pods.get(keyOf(pod))?.metadata;
+      if (cached?.uid === uid && !cached?.deletionTimestamp) pendingDeletions.add(uid!, owner.metadata.uid!);
       await client.delete(podResource, { name: name!, namespace }, { preconditions: { uid } });
     } catch (error) {
       // NotFound or a UID conflict means that this pod no longer exists.
@@ -148,6 +150,7 @@ export function podFromTemplate<T extends KubeObject>(
     apiVersion: "v1",
     kind: "Pod",
     metadata: {
+      generateName: `${owner.metadata.name}-`,
       namespace: owner.metadata.namespace,
       ...(labels ? { labels } : {}),
       ...(annotations ? { annotations } : {}),

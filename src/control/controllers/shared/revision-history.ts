@@ -1,5 +1,9 @@
-/** Reads and writes a workload's ControllerRevisions, as planned by revision-plan.ts. */
-import { isControlledBy, selectorFromLabelSelector, semanticallyEqual } from "#api/index.ts";
+/**
+ * Reads and writes a workload's ControllerRevisions, as planned by revision-plan.ts.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/history
+ */
+import { controllerOf, isControlledBy, selectorFromLabelSelector, semanticallyEqual } from "#api/index.ts";
 import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
@@ -10,7 +14,7 @@ import {
   type ResourceReference,
   resourceReferences,
 } from "#api/client/index.ts";
-import type { KeyMemory, PolicyRule } from "../controller.ts";
+import { type KeyMemory, type PolicyRule, type Watch, watch } from "../controller.ts";
 import { applyClaim } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
 import { byControllerUid, controllerUidIndex, orphansByNamespace, orphansIndex } from "./pods.ts";
@@ -37,6 +41,8 @@ interface Workload extends RevisionedWorkload {
 }
 
 export interface RevisionHistory<T extends Workload> extends KeyMemory {
+  /** Also delays the first reconcile until the revisions are listed. */
+  readonly watch: Watch;
   /**
    * Creates or renumbers the current template's revision as needed. On a name collision, increments `collisionCount`
    * and returns undefined. The status write triggers another reconcile with a new name.
@@ -75,23 +81,27 @@ export function createRevisionHistory<T extends Workload>(of: {
   }
 
   /** Returns undefined on a name collision. */
-  async function create(owner: T, wanted: ControllerRevision): Promise<ControllerRevision | undefined> {
+  async function create(wanted: ControllerRevision): Promise<ControllerRevision | undefined> {
     const created = await ifAbsent(client.create(controllerRevisions, wanted));
     if (created) return created;
     const { name, namespace } = wanted.metadata;
     const holder = await client.get(controllerRevisions, { name: name!, namespace });
-    return isControlledBy(holder, owner) && semanticallyEqual(holder.data, wanted.data) ? holder : undefined;
+    return semanticallyEqual(holder.data, wanted.data) ? holder : undefined;
   }
 
   return {
+    watch: watch(revisions, (revision) => {
+      const owner = controllerOf(revision);
+      return owner?.kind === resource.kind ? [`${revision.metadata.namespace}/${owner.name}`] : [];
+    }),
     isCaughtUp: written.isCaughtUp,
     forget: written.forget,
     async revisionsOf(key, owner) {
       const known = await present(key, owner);
       const { revision, write } = planRevision(owner, resource, known);
-      if (write === "nothing") return { update: revision, all: known };
-      const update =
-        write === "create" ? await create(owner, revision) : await client.update(controllerRevisions, revision);
+      // A new revision would hold up the deletion of its owner.
+      if (write === "nothing" || owner.metadata.deletionTimestamp) return { update: revision, all: known };
+      const update = write === "create" ? await create(revision) : await client.update(controllerRevisions, revision);
       if (update === undefined) {
         const collisionCount = (owner.status?.collisionCount ?? 0) + 1;
         await writeStatus<T>(client, resource, owner, { ...owner.status, collisionCount });
@@ -101,7 +111,8 @@ export function createRevisionHistory<T extends Workload>(of: {
       return { update, all: [...known.filter((each) => each.metadata.name !== update.metadata.name), update] };
     },
     async truncate(owner, all, inUse) {
-      for (const each of surplusRevisions(owner, all, inUse)) await deleteObject(client, controllerRevisions, each);
+      for (const each of surplusRevisions(owner, resource, all, inUse))
+        await deleteObject(client, controllerRevisions, each);
     },
   };
 }

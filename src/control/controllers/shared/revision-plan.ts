@@ -3,7 +3,14 @@
  * older revision are created from them. Pure.
  */
 import { cloneJson, compareNumbers, type Int64, jsonInteger, parseJson } from "#lib/base/index.ts";
-import { canonicalJson, newControllerRef, podTemplateHash, semanticallyEqual, type KubeObject } from "#api/index.ts";
+import {
+  canonicalJson,
+  defaultPodTemplate,
+  newControllerRef,
+  podTemplateHash,
+  semanticallyEqual,
+  type KubeObject,
+} from "#api/index.ts";
 import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { apiVersionOf, type ResourceReference } from "#api/client/index.ts";
@@ -15,6 +22,8 @@ const revisionHashLabel = "controller.kubernetes.io/hash";
  * their pods.
  */
 export const podRevisionLabel = "controller-revision-hash";
+
+const namePrefixLengthMax = 223;
 
 export interface RevisionedWorkload extends KubeObject {
   readonly spec?: { readonly template: PodTemplateSpec; readonly revisionHistoryLimit?: number };
@@ -39,18 +48,34 @@ export function planRevision<T extends RevisionedWorkload>(
   if (same && same === newest) return { revision: same, write: "nothing" };
   const revision = jsonInteger(BigInt(newest?.revision ?? 0) + 1n);
   if (same) return { revision: { ...same, revision }, write: "renumber" };
+  // An upgrade that adds a default value to pod templates must not restart every pod.
+  if (newest && semanticallyEqual(withDefaults(newest), data)) return { revision: newest, write: "nothing" };
   return { revision: newRevision(owner, resource, revision), write: "create" };
+}
+
+/** Returns undefined if the revision holds no pod template. The API server does not validate its data. */
+function withDefaults(revision: ControllerRevision): RevisionData | undefined {
+  try {
+    const template = cloneJson(templateOf(revision));
+    defaultPodTemplate(template);
+    return dataOf(template);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns the oldest revisions beyond `revisionHistoryLimit`, without those `inUse`. A negative limit keeps all. */
 export function surplusRevisions(
   owner: RevisionedWorkload,
+  { kind }: { readonly kind: string },
   revisions: readonly ControllerRevision[],
   inUse: ReadonlySet<string>,
 ): readonly ControllerRevision[] {
   const history = revisions.filter((each) => !inUse.has(each.metadata.name!)).toSorted(byNumber);
   const limit = owner.spec?.revisionHistoryLimit ?? 10;
-  return limit < 0 ? [] : history.slice(0, Math.max(0, history.length - limit));
+  // A DaemonSet's limit also counts the old revisions that are in use.
+  const count = kind === "DaemonSet" ? revisions.length - 1 : history.length;
+  return limit < 0 ? [] : history.slice(0, Math.max(0, count - limit));
 }
 
 export function templateOf(revision: ControllerRevision): PodTemplateSpec {
@@ -83,7 +108,7 @@ function newRevision<T extends RevisionedWorkload>(
     apiVersion: "apps/v1",
     kind: "ControllerRevision",
     metadata: {
-      name: `${name}-${hash}`,
+      name: `${name!.slice(0, namePrefixLengthMax)}-${hash}`,
       namespace,
       labels: { ...template.metadata?.labels, [hashLabel]: hash },
       // `kubectl rollout history` shows `kubernetes.io/change-cause`.

@@ -1,5 +1,5 @@
 /** Creates the PersistentVolumeClaims for a StatefulSet's pods and maintains their owner references. */
-import { isReason, keyOf } from "#api/index.ts";
+import { controllerOf, isControlledBy, isReason, keyOf } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import {
@@ -10,7 +10,7 @@ import {
   type InformerSet,
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { claimsOf, ordinalOf, ownersOfClaim, replicasOf, startOf } from "./members.ts";
+import { claimsOf, isSurplusMember, ordinalOf, ownersOfClaim } from "./members.ts";
 
 const { persistentVolumeClaims: claimResource } = resourceReferences;
 
@@ -32,14 +32,30 @@ export class ClaimWriter {
     for (const claim of claimsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
       const present = this.#claims.get(keyOf(claim));
       if (!present) await this.#createOne(statefulSet, pod, claim);
-      else if (present.metadata.deletionTimestamp || belongsToEarlierPod(present, pod)) return false;
+      else if (!this.#checkUsable(statefulSet, pod, present)) return false;
+    }
+    return true;
+  }
+
+  #checkUsable(statefulSet: StatefulSet, pod: Pod, claim: PersistentVolumeClaim): boolean {
+    const { name, deletionTimestamp } = claim.metadata;
+    const warn = (reason: string, message: string) =>
+      this.#recorder.event(statefulSet, { type: "Warning", reason, message });
+    if (belongsToEarlierPod(claim, pod)) return false;
+    if (deletionTimestamp) {
+      warn("FailedCreate", `Pod ${pod.metadata.name} cannot start: pvc ${name} is being deleted`);
+      return false;
+    }
+    const isForeign = controllerOf(claim) && !isControlledBy(claim, statefulSet) && !isControlledBy(claim, pod);
+    if (isForeign && Object.values(statefulSet.spec?.persistentVolumeClaimRetentionPolicy ?? {}).includes("Delete")) {
+      warn("ConflictingController", `The retention policy does not apply to pvc ${name}, which has another controller`);
     }
     return true;
   }
 
   async #createOne(statefulSet: StatefulSet, pod: Pod, claim: PersistentVolumeClaim): Promise<void> {
     const { name } = statefulSet.metadata;
-    const what = `create Claim ${claim.metadata.name} Pod ${pod.metadata.name} in StatefulSet ${name}`;
+    const what = `Create Claim ${claim.metadata.name} Pod ${pod.metadata.name} in StatefulSet ${name}`;
     try {
       await this.#client.create(claimResource, claim);
       this.#recorder.event(statefulSet, { type: "Normal", reason: "SuccessfulCreate", message: `${what} success` });
@@ -51,13 +67,16 @@ export class ClaimWriter {
     }
   }
 
-  /** Sets the owner references that implement `persistentVolumeClaimRetentionPolicy`. */
-  async updateOwners(statefulSet: StatefulSet, pod: Pod): Promise<void> {
-    const ordinal = ordinalOf(statefulSet, pod)!;
-    const isSurplus = ordinal < startOf(statefulSet) || ordinal >= startOf(statefulSet) + replicasOf(statefulSet);
-    for (const wanted of claimsOf(statefulSet, ordinal).values()) {
+  /**
+   * Sets the owner references that implement `persistentVolumeClaimRetentionPolicy`. While the scale-down is blocked, no
+   * further PVC is handed to a surplus pod, so that evicting that pod does not delete its data.
+   */
+  async updateOwners(statefulSet: StatefulSet, pod: Pod, isScaleDownBlocked = false): Promise<void> {
+    for (const wanted of claimsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
       const claim = this.#claims.get(keyOf(wanted));
-      const ownerReferences = claim && ownersOfClaim(statefulSet, claim, pod, isSurplus);
+      if (!claim) continue;
+      const isSurplus = isSurplusMember(statefulSet, pod) && (!isScaleDownBlocked || isControlledBy(claim, pod));
+      const ownerReferences = ownersOfClaim(statefulSet, claim, pod, isSurplus);
       if (!ownerReferences) continue;
       const { name = "", namespace, uid, resourceVersion } = claim.metadata;
       const patch = { metadata: { uid, resourceVersion, ownerReferences } };

@@ -1,17 +1,23 @@
-/** The StatefulSet controller, which maintains pods with stable names and their own PersistentVolumeClaims. */
+/**
+ * The StatefulSet controller, which maintains pods with stable names and their own PersistentVolumeClaims.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/statefulset
+ */
+import { keyOf } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { resourceReferences } from "#api/client/index.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, type PodEventText } from "../shared/pod-control.ts";
-import { indexPods } from "../shared/pods.ts";
+import { byNamespace, indexPods } from "../shared/pods.ts";
 import { createRevisionHistory, revisionPermission } from "../shared/revision-history.ts";
 import { podRevisionLabel } from "../shared/revision-plan.ts";
+import { inSlowStartBatches } from "../shared/slow-start.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { ClaimWriter } from "./claim-writer.ts";
-import { identityLabels, ordinalOf } from "./members.ts";
-import { planStatefulSet } from "./plan.ts";
+import { identityLabels, isSurplusMember, ordinalOf, usesClaim } from "./members.ts";
+import { planStatefulSet, type StatefulSetPlan } from "./plan.ts";
 
 const {
   statefulSets: statefulSetResource,
@@ -19,11 +25,8 @@ const {
   persistentVolumeClaims: claimResource,
 } = resourceReferences;
 
-/** Polling interval while a PVC that was deleted with an earlier pod blocks the creation of its replacement. */
-const claimWaitMs = 500;
-
 const eventText: PodEventText = ({ verb, owner, name, error }) => {
-  const what = `${verb} Pod ${name} in StatefulSet ${owner.metadata.name}`;
+  const what = `${verb === "create" ? "Create" : "Delete"} Pod ${name} in StatefulSet ${owner.metadata.name}`;
   return error ? `${what} failed error: ${error}` : `${what} successful`;
 };
 
@@ -53,33 +56,50 @@ export const statefulSetController = defineController({
     });
     const history = createRevisionHistory({ client, informers, resource: statefulSetResource });
     const claims = new ClaimWriter({ client, recorder, informers });
+    // The stored status decides which revision a recreated pod gets.
+    const writtenStatuses = createOwnWrites(statefulSets);
 
     /** Adds what an adopted pod may be missing: its name and ordinal labels, and its PVCs. */
     async function completeMember(key: string, statefulSet: StatefulSet, pod: Pod): Promise<void> {
       const { name = "", namespace, labels } = pod.metadata;
-      if (statefulSet.metadata.deletionTimestamp) return;
-      // A scale-down can be undone until the pod is gone, which must save its PVCs.
-      await claims.updateOwners(statefulSet, pod);
-      if (pod.metadata.deletionTimestamp) return;
+      if (pod.metadata.deletionTimestamp || isSurplusMember(statefulSet, pod)) return;
       const identity = identityLabels(name, ordinalOf(statefulSet, pod)!);
       if (Object.entries(identity).some(([label, value]) => labels?.[label] !== value)) {
         const patch = { metadata: { labels: identity } };
         const changed = await client.patch(podResource, { name, namespace }, patch, { type: "merge" });
         podControl.written.wrote(key, changed.metadata.resourceVersion);
       }
-      if (pod.status?.phase === "Pending" && !pod.spec?.nodeName) await claims.create(statefulSet, pod);
+      if (pod.status?.phase === "Pending") await claims.create(statefulSet, pod);
     }
 
-    /** The scale-down may have been undone before the informer saw that a pod owns the PVC. */
-    const keysForClaim = ({ metadata: { namespace, ownerReferences = [] } }: PersistentVolumeClaim): string[] =>
-      ownerReferences
-        .filter(({ kind }) => kind === "Pod")
-        .map(({ name }) => `${namespace}/${name.replace(/-\d+$/, "")}`);
+    async function execute(key: string, statefulSet: StatefulSet, members: readonly Pod[], plan: StatefulSetPlan) {
+      if (statefulSet.metadata.deletionTimestamp) return;
+      // Include terminating pods: a scale-down can be undone until the pod is gone, which must save its PVCs.
+      await Promise.all(members.map((pod) => claims.updateOwners(statefulSet, pod, plan.isScaleDownBlocked)));
+      await Promise.all(members.map((pod) => completeMember(key, statefulSet, pod)));
+      const withClaims = new Set<Pod>();
+      const failedClaim = await inSlowStartBatches(plan.create, async (pod) => {
+        if (await claims.create(statefulSet, pod)) withClaims.add(pod);
+      });
+      const create = plan.create.filter((pod) => withClaims.has(pod));
+      const failure =
+        (await podControl.create(key, statefulSet, create)) ??
+        failedClaim ??
+        (await podControl.delete(statefulSet, plan.remove));
+      if (failure) throw failure.error;
+    }
+
+    const keysForClaim = (claim: PersistentVolumeClaim): string[] =>
+      statefulSets
+        .byIndex(byNamespace, claim.metadata.namespace!)
+        .filter((each) => usesClaim(each, claim))
+        .map(keyOf);
 
     return {
-      watches: [watch(pods, ownedPods.keysFor), watch(informers.informer(claimResource), keysForClaim)],
-      memories: [podControl.written, history],
+      watches: [watch(pods, ownedPods.keysFor), watch(informers.informer(claimResource), keysForClaim), history.watch],
+      memories: [podControl.written, history, writtenStatuses],
       async reconcile(statefulSet, key) {
+        if (podControl.hasPendingDeletions(statefulSet)) return undefined;
         const members = await ownedPods.of(key, statefulSet);
         const revisions = await history.revisionsOf(key, statefulSet);
         if (!revisions) return undefined;
@@ -87,16 +107,15 @@ export const statefulSetController = defineController({
         const current = all.find(({ metadata }) => metadata.name === statefulSet.status?.currentRevision) ?? update;
         const plan = planStatefulSet({ statefulSet, pods: members, current, update, nowMs: world.clock.now() });
 
-        await Promise.all(members.map((pod) => completeMember(key, statefulSet, pod)));
-        const hasClaims = await Promise.all(plan.create.map((pod) => claims.create(statefulSet, pod)));
-        const create = plan.create.filter((_, index) => hasClaims[index]);
-        const failure =
-          (await podControl.create(key, statefulSet, create)) ?? (await podControl.delete(statefulSet, plan.remove));
-        await writeStatus(client, statefulSetResource, statefulSet, plan.status);
-        if (failure) throw failure.error;
+        try {
+          await execute(key, statefulSet, members, plan);
+        } finally {
+          const written = await writeStatus(client, statefulSetResource, statefulSet, plan.status);
+          writtenStatuses.wrote(key, written?.metadata.resourceVersion);
+        }
         const inUse = members.map(({ metadata }) => metadata.labels?.[podRevisionLabel] ?? "");
         await history.truncate(statefulSet, all, new Set([...inUse, current.metadata.name!, update.metadata.name!]));
-        return { requeueAfterMs: create.length < plan.create.length ? claimWaitMs : plan.requeueAfterMs };
+        return { requeueAfterMs: plan.requeueAfterMs };
       },
     };
   },

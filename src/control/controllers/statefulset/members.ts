@@ -22,6 +22,18 @@ export function ordinalOf(statefulSet: StatefulSet, pod: Pod): number | undefine
   return /^(0|[1-9]\d{0,9})$/.test(digits) ? Number(digits) : undefined;
 }
 
+/** Reports whether the pod's ordinal is outside the desired range. */
+export function isSurplusMember(statefulSet: StatefulSet, pod: Pod): boolean {
+  const offset = ordinalOf(statefulSet, pod)! - startOf(statefulSet);
+  return offset < 0 || offset >= replicasOf(statefulSet);
+}
+
+/** Reports whether the PVC has the name of one of the StatefulSet's PVCs. */
+export function usesClaim({ metadata, spec }: StatefulSet, claim: PersistentVolumeClaim): boolean {
+  const prefix = claim.metadata.name!.replace(/\d+$/, "");
+  return spec?.volumeClaimTemplates?.some((each) => prefix === `${each.metadata.name}-${metadata.name}-`) ?? false;
+}
+
 export function newMember(statefulSet: StatefulSet, revision: ControllerRevision, ordinal: number): Pod {
   const pod = podFromTemplate(statefulSet, resourceReferences.statefulSets, templateOf(revision));
   const name = `${statefulSet.metadata.name}-${ordinal}`;
@@ -31,7 +43,7 @@ export function newMember(statefulSet: StatefulSet, revision: ControllerRevision
     persistentVolumeClaim: { claimName: claim.metadata.name! },
   }));
   const others = (pod.spec?.volumes ?? []).filter((each) => !claims.has(each.name));
-  const volumes = [...others, ...claimed];
+  const volumes = [...claimed, ...others];
   const serviceName = statefulSet.spec?.serviceName;
   return {
     ...pod,

@@ -1,7 +1,10 @@
 import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { defaultPodTemplate } from "#api/index.ts";
 import type { ControllerRevision, StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod, type PodFacts } from "../shared/test-objects.ts";
+import { planRevision, surplusRevisions } from "../shared/revision-plan.ts";
 import { claimsOf, newMember, ownersOfClaim } from "./members.ts";
 import { planStatefulSet, type StatefulSetFacts } from "./plan.ts";
 
@@ -234,4 +237,29 @@ test("two billion replicas are planned in bounded steps", () => {
   const replicas = 2_000_000_000;
   expect(next("nn", { replicas })).toBe("+2");
   expect(next("n-n", { replicas, ...parallel }).split(" ")).toHaveLength(500);
+});
+
+test("without rollingUpdate, a lost pod keeps its revision until the rollout reaches it", () => {
+  const statefulSet = setOf({ updateStrategy: { type: "RollingUpdate" } });
+  const plan = (pods: string) =>
+    planStatefulSet({ statefulSet, pods: podsOf(pods), current: old, update: present, nowMs: startMs });
+  statefulSet.status = plan("ooo").status;
+  expect(["-oN", "oo-"].map((pods) => plan(pods).create[0]!.spec!.containers[0]!.image)).toEqual(["db-old", "db-new"]);
+});
+
+test("new default values make no new revision", () => {
+  const statefulSet = setOf();
+  defaultPodTemplate(statefulSet.spec!.template);
+  expect(planRevision(statefulSet, resourceReferences.statefulSets, [old, present]).write).toBe("nothing");
+});
+
+test("old revisions in use count for a DaemonSet's history limit, but not for a StatefulSet's", () => {
+  const surplus = (kind: string) =>
+    surplusRevisions(
+      setOf({ revisionHistoryLimit: 1 }),
+      { kind },
+      [old, present, revision("db-3", 3)],
+      new Set(["db-new", "db-3"]),
+    );
+  expect([surplus("StatefulSet"), surplus("DaemonSet")]).toEqual([[], [old]]);
 });

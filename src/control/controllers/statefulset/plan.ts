@@ -10,7 +10,7 @@ import type { ControllerRevision, StatefulSet, StatefulSetStatus } from "#api/ty
 import type { Pod } from "#api/types/core.v1.ts";
 import { podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
-import { newMember, ordinalOf, replicasOf, startOf } from "./members.ts";
+import { isSurplusMember, newMember, ordinalOf, replicasOf, startOf } from "./members.ts";
 
 export interface StatefulSetFacts {
   readonly statefulSet: StatefulSet;
@@ -23,9 +23,7 @@ export interface StatefulSetFacts {
   readonly nowMs: number;
 }
 
-export interface StatefulSetPlan {
-  readonly create: readonly Pod[];
-  readonly remove: readonly Pod[];
+export interface StatefulSetPlan extends PodsPlan {
   readonly status: StatefulSetStatus;
   /**
    * Time until a ready pod has been ready for `minReadySeconds` and becomes available. No watch event occurs at that
@@ -37,9 +35,10 @@ export interface StatefulSetPlan {
 export function planStatefulSet(facts: StatefulSetFacts): StatefulSetPlan {
   const { pods, nowMs } = facts;
   const waits = pods.map((pod) => availableInMs(pod, minReadySecondsOf(facts), nowMs) ?? 0).filter((each) => each > 0);
+  const changes = planPods(facts);
   return {
-    ...planPods(facts),
-    status: planStatus(facts),
+    ...changes,
+    status: planStatus(facts, new Set(changes.remove)),
     ...(waits.length > 0 ? { requeueAfterMs: Math.min(...waits) } : {}),
   };
 }
@@ -47,6 +46,8 @@ export function planStatefulSet(facts: StatefulSetFacts): StatefulSetPlan {
 interface PodsPlan {
   readonly create: readonly Pod[];
   readonly remove: readonly Pod[];
+  /** Set while surplus pods must stay, because a desired pod is unavailable. */
+  readonly isScaleDownBlocked?: true;
 }
 
 /** Maximum pods created per plan, regardless of `replicas`. Their watch events trigger the next plan. */
@@ -68,7 +69,7 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
     // Replace even a pod that succeeded, because StatefulSet pods are meant to run indefinitely.
     else if (isPodTerminal(pod) && !isTerminating(pod)) remove.push(pod);
     else if (isAvailable(facts, pod)) continue;
-    if (isOrdered) return { create, remove };
+    if (isOrdered) return { create, remove, isScaleDownBlocked: true };
   }
   if (isOrdered && surplus.length > 0) return { create, remove: nextSurplus(facts, surplus) };
   remove.push(...surplus.filter((pod) => !isTerminating(pod)));
@@ -86,21 +87,25 @@ function nextSurplus(facts: StatefulSetFacts, [highest, ...others]: readonly Pod
 
 /** Returns desired pods by ordinal, and surplus pods in descending ordinal order. */
 function byOrdinal({ statefulSet, pods }: StatefulSetFacts) {
-  const start = startOf(statefulSet);
   const wanted = new Map<number, Pod>();
   const surplus: Pod[] = [];
   for (const pod of pods) {
-    const ordinal = ordinalOf(statefulSet, pod)!;
-    if (ordinal >= start && ordinal < start + replicasOf(statefulSet)) wanted.set(ordinal, pod);
-    else surplus.push(pod);
+    if (isSurplusMember(statefulSet, pod)) surplus.push(pod);
+    else wanted.set(ordinalOf(statefulSet, pod)!, pod);
   }
   surplus.sort((a, b) => ordinalOf(statefulSet, b)! - ordinalOf(statefulSet, a)!);
   return { wanted, surplus };
 }
 
-/** A pod below the partition is recreated from its old revision. */
+/**
+ * A pod below the partition is recreated from its old revision. Without `rollingUpdate`, so is a pod that the rollout
+ * has not reached.
+ */
 function revisionFor({ statefulSet, current, update }: StatefulSetFacts, ordinal: number): ControllerRevision {
-  return ordinal < startOf(statefulSet) + partitionOf(statefulSet) ? current : update;
+  const { type, rollingUpdate } = statefulSet.spec?.updateStrategy ?? {};
+  const oldCount =
+    type === "RollingUpdate" && !rollingUpdate ? (statefulSet.status?.currentReplicas ?? 0) : partitionOf(statefulSet);
+  return ordinal < startOf(statefulSet) + oldCount ? current : update;
 }
 
 function partitionOf({ spec }: StatefulSet): number {
@@ -128,21 +133,22 @@ function planUpdate(facts: StatefulSetFacts, members: ReadonlyMap<number, Pod>):
   return remove;
 }
 
-function planStatus(facts: StatefulSetFacts): StatefulSetStatus {
+/** `removed` pods count for no revision, because they may be gone before `revisionFor` next reads the status. */
+function planStatus(facts: StatefulSetFacts, removed: ReadonlySet<Pod>): StatefulSetStatus {
   const { statefulSet, pods, current, update } = facts;
-  const staying = pods.filter((pod) => !isTerminating(pod));
+  const staying = pods.filter((pod) => !isTerminating(pod) && !removed.has(pod));
   const countOf = (revision: ControllerRevision) =>
     staying.filter((pod) => revisionOf(pod) === revision.metadata.name).length;
-  const readyReplicas = pods.filter(isPodReady).length;
+  const ready = pods.filter((pod) => pod.status?.phase === "Running" && isPodReady(pod));
   const updatedReplicas = countOf(update);
   const all = replicasOf(statefulSet);
-  const isRolledOut = [pods.length, readyReplicas, updatedReplicas].every((each) => each === all);
+  const isRolledOut = [pods.length, ready.length, updatedReplicas].every((each) => each === all);
   const { collisionCount = 0, conditions } = statefulSet.status ?? {};
   return {
     observedGeneration: statefulSet.metadata.generation,
     replicas: pods.length,
-    readyReplicas,
-    availableReplicas: pods.filter((pod) => isAvailable(facts, pod)).length,
+    readyReplicas: ready.length,
+    availableReplicas: ready.filter((pod) => availableInMs(pod, minReadySecondsOf(facts), facts.nowMs) === 0).length,
     currentReplicas: isRolledOut ? updatedReplicas : countOf(current),
     updatedReplicas,
     currentRevision: isRolledOut ? update.metadata.name : current.metadata.name,

@@ -34,6 +34,15 @@ export function nextTime(schedule: Schedule, timeZone: string | undefined, after
   return undefined;
 }
 
+/** Formats a time as RFC 3339 with the zone's offset, such as `2026-06-01T00:00:00+09:00`. */
+export function formatLocalTime(timeMs: number, timeZone = "UTC"): string {
+  const wholeMinuteMs = timeMs - (timeMs % minuteMs);
+  const offsetMs = wallClock(timeZone)(wholeMinuteMs).getTime() - wholeMinuteMs;
+  const local = new Date(timeMs + offsetMs).toISOString().slice(0, 19);
+  if (offsetMs === 0) return `${local}Z`;
+  return `${local}${offsetMs < 0 ? "-" : "+"}${new Date(Math.abs(offsetMs)).toISOString().slice(11, 16)}`;
+}
+
 /**
  * Returns how many whole days to skip in a month without runs. The last day is not skipped, because clocks may change
  * before it ends.

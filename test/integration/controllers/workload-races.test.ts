@@ -1,0 +1,81 @@
+/** Workload controllers with stale informers and failing requests, one reconciliation at a time. */
+import { expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { formatTime, newControllerRef } from "#api/index.ts";
+import { cronJobController } from "#control/controllers/cronjob/controller.ts";
+import { daemonSetController } from "#control/controllers/daemonset/controller.ts";
+import { jobController } from "#control/controllers/job/controller.ts";
+import { replicaSetController } from "#control/controllers/replicaset/controller.ts";
+import { newDeployment, newNode, newPod } from "./cluster.ts";
+import { SharedApi, startMs, Stepper } from "./stepper.ts";
+
+const { controllerRevisions, cronJobs, daemonSets, jobs, nodes, pods, replicaSets } = resourceReferences;
+const api = new SharedApi();
+const metadata = { name: "w" };
+const { selector, template } = newDeployment("w", 1).spec!;
+const jobSpec = { template: { spec: newPod("w", { restartPolicy: "Never" }).spec! } };
+
+test("suspending a Job counts no failure, even if its pod has just changed", async () => {
+  await api.add(jobs, { metadata, spec: jobSpec });
+  const controller = new Stepper(api, jobController);
+  await controller.settle();
+  await api.patch(jobs, "w", { spec: { suspend: true } });
+  await controller.sync();
+  await api.patch(pods, (await api.names(pods))[0]!, { status: { phase: "Running" } });
+  await controller.reconcileStale("default/w");
+  await controller.settle();
+  expect([await api.names(pods), (await api.get(jobs, "w")).status?.failed]).toEqual([[], undefined]);
+});
+
+async function startDaemonSet(): Promise<Stepper> {
+  await api.add(nodes, newNode("n"));
+  await api.patch(nodes, "n", { spec: { taints: null } });
+  await api.add(daemonSets, { metadata, spec: { selector, template } });
+  const controller = new Stepper(api, daemonSetController);
+  await controller.settle();
+  return controller;
+}
+
+test("a DaemonSet does not replace a pod before it has seen what became of the deletion", async () => {
+  const controller = await startDaemonSet();
+  await api.patch(pods, (await api.names(pods))[0]!, { status: { phase: "Failed" } });
+  await controller.reconcile("default/w");
+  await controller.reconcileStale("default/w");
+  expect(controller.writes).toEqual([]);
+  expect(await controller.settle()).toContain("POST pods");
+});
+
+test("a deleted revision is recreated", async () => {
+  const controller = await startDaemonSet();
+  await api.remove(controllerRevisions, (await api.names(controllerRevisions))[0]!);
+  expect(await controller.settle()).toEqual(["POST controllerrevisions"]);
+});
+
+test("a ReplicaSet that was just deleted does not replace the pods that it orphaned", async () => {
+  await api.add(replicaSets, { metadata, spec: { selector, template } });
+  await api.add(pods, { ...newPod("a"), metadata: { name: "a", ...template.metadata } });
+  const controller = new Stepper(api, replicaSetController);
+  await controller.sync();
+  await api.remove(replicaSets, "w");
+  await Promise.allSettled([controller.reconcileStale("default/w")]);
+  expect(controller.writes).toEqual([]);
+});
+
+test("a CronJob runs even if it cannot delete an old Job", async () => {
+  const spec = { schedule: "* * * * *", failedJobsHistoryLimit: 0, jobTemplate: { spec: jobSpec } };
+  const owner = newControllerRef(await api.add(cronJobs, { metadata, spec }), {
+    apiVersion: "batch/v1",
+    kind: "CronJob",
+  });
+  const conditions = ["FailureTarget", "Failed"].map((type) => ({ type, status: "True" }));
+  await api.add(jobs, {
+    metadata: { name: "old", ownerReferences: [owner] },
+    spec: jobSpec,
+    status: { startTime: formatTime(startMs), conditions },
+  });
+  const controller = new Stepper(api, cronJobController);
+  controller.intercept = (line) => line === "DELETE jobs/old" && new Response("denied", { status: 403 });
+  await controller.world.advance(60_000);
+  await controller.reconcile("default/w");
+  expect(controller.writes).toEqual(["DELETE jobs/old", "POST jobs", "PUT cronjobs/w/status"]);
+});
