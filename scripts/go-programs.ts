@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { exitCodeKilled, lastLine, mustRun, run } from "./run.ts";
 import { ensureTool } from "./tools.ts";
 
-export type GoProgram = "client-go" | "device-driver" | "etcd-robustness" | "slow-server";
+export type GoProgram = "client-go" | "device-driver" | "etcd-robustness" | "slow-server" | "yaml-reader";
 
 const sourcesOf = (program: GoProgram) => resolve(import.meta.dir, "..", "test", "clients", program);
 const builds = resolve(import.meta.dir, "..", ".cache", "tools");

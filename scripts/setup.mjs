@@ -12,10 +12,13 @@ if (Number(major) < 20) {
 }
 
 const lock = readFileSync(join(root, "package-lock.json"), "utf8");
+const patch = readFileSync(join(root, "scripts", "patches", "js-yaml.patch"), "utf8");
 const stamp = join(root, "node_modules", ".kubun-lock");
-const installed = existsSync(stamp) && readFileSync(stamp, "utf8") === lock;
+const installed = existsSync(stamp) && readFileSync(stamp, "utf8") === lock + patch;
 if (!installed) {
   console.log("Installing dependencies (npm install) …");
+  // The patch applies only to an unpatched copy.
+  rmSync(join(root, "node_modules", "js-yaml"), { recursive: true, force: true });
   // Not `npm ci`, which fails if the registry mirror lacks another platform's optional package.
   const args = ["install", "--no-save", "--no-fund", "--no-audit", "--loglevel=error"];
   const result = spawnSync("npm", args, { cwd: root, stdio: "inherit", shell: process.platform === "win32" });
@@ -23,7 +26,15 @@ if (!installed) {
     console.error("npm install failed. Check that this machine reaches an npm registry, then try again.");
     process.exit(result.status ?? 1);
   }
-  writeFileSync(stamp, lock);
+  const { applyPatch } = await import("diff");
+  const parser = join(root, "node_modules", "js-yaml", "dist", "js-yaml.mjs");
+  const patched = applyPatch(readFileSync(parser, "utf8"), patch);
+  if (patched === false) {
+    console.error("scripts/patches/js-yaml.patch does not apply to this version of js-yaml. Update the patch.");
+    process.exit(1);
+  }
+  writeFileSync(parser, patched);
+  writeFileSync(stamp, lock + patch);
 }
 
 // Where a C++ compiler is installed, npm builds two optional add-ons for the SSH client of dockerode. Every binary would embed them, even

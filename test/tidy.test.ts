@@ -25,6 +25,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/linux": ["lib/base"],
   "lib/netlink": ["lib/linux", "lib/base"],
   "lib/pki": ["lib/base"],
+  "lib/yaml": ["lib/base"],
 
   "store/raft": ["lib/base"],
   "store/mvcc": ["lib/base"],
@@ -34,7 +35,7 @@ const layers: Record<string, readonly string[]> = {
   "store/cluster-snapshot": ["store/etcd", "store/mvcc", "lib/pack", "lib/base"],
   "store/cluster": ["store/mvcc", "lib/base"],
 
-  api: ["lib/protobuf", "lib/cache", "lib/base"],
+  api: ["lib/protobuf", "lib/yaml", "lib/cache", "lib/base"],
   "api/cel": ["api", "lib/cache", "lib/base"],
   "api/crd": ["api/cel", "api", "lib/base"],
   "api/policies": ["api/cel", "api", "lib/base"],
@@ -194,7 +195,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
 
-  dashboard: ["control/scheduler", "node/runtime", "api/client", "api", "lib/base"],
+  dashboard: ["control/scheduler", "node/runtime", "api/client", "api", "lib/yaml", "lib/base"],
 
   cli: [
     "app",

@@ -103,6 +103,7 @@ export const downloads = {
   "device-driver": { skipReason: goSkipReason, ensure: () => ensureGoProgram("device-driver") },
   "etcd-robustness": { skipReason: goSkipReason, ensure: () => ensureGoProgram("etcd-robustness") },
   "slow-server": { skipReason: goSkipReason, ensure: () => ensureGoProgram("slow-server") },
+  "yaml-reader": { skipReason: goSkipReason, ensure: () => ensureGoProgram("yaml-reader") },
   "future releases": { skipReason: gitSkipReason, ensure: ensureFutureReleases },
   python: fromPyPi("clients"),
   "python servers": fromPyPi("servers"),

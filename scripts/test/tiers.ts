@@ -122,6 +122,7 @@ export const table: readonly Row[] = [
   // Comparisons with third-party software.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
   ["test/peers/slow-grpc", "full", "shared", "slow-server"],
+  ["test/peers/yaml", "full", "shared", "yaml-reader"],
   ["test/peers/proxy-labels", "full", "shared", "caddy", "curl"],
   ["test/peers/smuggling", "full", "shared", "go", "python servers"],
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],

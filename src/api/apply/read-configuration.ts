@@ -1,5 +1,6 @@
 /** Reads the body of an apply request: a partial object in YAML or JSON. */
 import { isJsonObject, type JsonObject, parseJson } from "#lib/base/index.ts";
+import { decodeYamlText } from "#lib/yaml/index.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeys } from "../codec/json-scan.ts";
 import { countKeysOf } from "../codec/read-object.ts";
@@ -14,7 +15,7 @@ export interface Configuration {
 
 /** Throws a 400 error if the body is not a YAML or JSON object. */
 export function readConfiguration(bytes: Uint8Array): Configuration {
-  const text = new TextDecoder().decode(bytes);
+  const text = decodeYamlText(bytes);
   try {
     const { value, problems } = parseAsJson(text) ?? parseYaml(text);
     const object = value ?? {};

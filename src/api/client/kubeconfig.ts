@@ -1,5 +1,5 @@
 /** Parses the server address and credentials from a kubeconfig. io.ts reads the files it references. */
-import { load } from "js-yaml";
+import { parseYamlDocuments } from "#api/index.ts";
 import { type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
 
 /** A certificate or key: either inline (decoded to PEM) or in a separate file. */
@@ -90,7 +90,7 @@ function extensionOf({ extensions }: Fields): Fields {
 function parse(text: string): Kubeconfig {
   let parsed: unknown;
   try {
-    parsed = load(text);
+    [parsed] = parseYamlDocuments(text);
   } catch (error) {
     throw new KubeconfigError("kubeconfig is not valid YAML", { cause: error });
   }

@@ -4,6 +4,7 @@
  */
 import { ProtoError } from "#lib/protobuf/index.ts";
 import { isJsonObject, parseJson } from "#lib/base/index.ts";
+import { decodeYamlText } from "#lib/yaml/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { groupVersion } from "../meta/object.ts";
 import { badRequest, invalid, invalidValue, unsupportedMediaType } from "../meta/status.ts";
@@ -78,7 +79,7 @@ function parseJsonBody(options: DecodeOptions): ParsedBody {
 }
 
 const parseYamlBody = (options: DecodeOptions): ParsedBody =>
-  orBadRequest(options, () => parseYaml(new TextDecoder().decode(options.bytes)));
+  orBadRequest(options, () => parseYaml(decodeYamlText(options.bytes)));
 
 function decodeProtobuf(options: DecodeOptions): Decoded<object> {
   const { apiVersion, kind, raw } = orBadRequest(options, () => readEnvelope(options.bytes));

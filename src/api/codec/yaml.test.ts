@@ -32,11 +32,42 @@ describe("scalars", () => {
     ["=", "="],
     ["1.2.3", "1.2.3"],
     ["0x", "0x"],
+    ["0X1f", 31],
+    ["0x52908400098527886E0F7030069857D2", "0x52908400098527886E0F7030069857D2"],
+    ["._1", "._1"],
+    ["!!binary aGk=", "hi"],
+    ["!custom 1", "1"],
+    ['!!int "1"', 1],
   ];
   test.each(cases)("%s", (text, value) => expect(parseYaml(`a: ${text}`).value).toEqual({ a: value }));
 
   test("keys become strings", () => {
     expect(parseYaml("on: 1\n0x10: 2\n1.5: 3\n").value).toEqual({ true: 1, 16: 2, 1.5: 3 });
+  });
+});
+
+describe("syntax that only Go's parser accepts", () => {
+  const cases: [name: string, text: string, value: unknown][] = [
+    ["a closing bracket below its key", 'a: {\n  b: "c"\n}', { b: "c" }],
+    ["list items without indentation", "a: [\nb\nc,\n\td]", ["b c", "d"]],
+    ["a quoted string without indentation", "a: '{\n\"x\": 1\n}'", '{ "x": 1 }'],
+    ["a dash and a colon in a list", "a: [host:, -]", ["host:", "-"]],
+    ["a comment right after a quote", 'a: "b"# c', "b"],
+    ["a comment right after a block header", "a: |-# c\n  b", "b"],
+    ["a block header below its key", "a:\n|-\n  b", "b"],
+    ["an escaped single quote", 'a: "\\\'"', "'"],
+    ["an empty line after an escaped line break", 'a: "b\\\n\n  c"', "b\nc"],
+    ["an alias as a key", "a:\n  b: &k c\n  *k: d", { b: "c", c: "d" }],
+    ["a merge key, which overwrites earlier keys", "a: {b: 1, <<: [{b: 2}, {b: 3}]}", { b: 2 }],
+  ];
+  test.each(cases)("%s", (_, text, a) => expect(parseYaml(text).value).toEqual({ a }));
+
+  test("only kubectl terminates the last line of a block scalar", () => {
+    expect([parseYaml("a: |\n b").value, ...parseYamlDocuments("a: |\n b")]).toEqual([{ a: "b" }, { a: "b\n" }]);
+  });
+
+  test.each(['{"a": 1}\n{"a": 2}', '{"a":1}{"a":2}', "a: 1\n---# next\na: 2"])("%j has two documents", (text) => {
+    expect(parseYamlDocuments(text)).toEqual([{ a: 1 }, { a: 2 }]);
   });
 });
 
@@ -71,8 +102,9 @@ describe("errors", () => {
     ["aliases that grow exponentially", laughs, /excessive aliasing/],
     ["aliases of a long text", `a: &a ${"x".repeat(100_000)}\nb: [${"*a,".repeat(100)}]\n`, /excessive aliasing/],
     ["aliases of a long key", `a: &a {${"x".repeat(1_000)}: 1}\nb: [${"*a,".repeat(5_000)}]\n`, /excessive aliasing/],
-    ["recursive aliases", "a: &a [*a]\n", /excessive aliasing|unidentified alias/],
+    ["recursive aliases", "a: &a [*a]\n", /contains itself/],
     ["numbers that JSON does not have", "a: .nan\n", /unsupported value/],
+    ["a missing quote", 'a: "b\nc: "d: e\n', /yaml: line 2: /],
     ["tabs", "a:\n\tb: 1\n", /yaml: line 2: /],
   ];
   test.each(cases)("%s", (_, text, message) => {
@@ -114,6 +146,8 @@ describe("output", () => {
       "",
       " x",
       "0x1f",
+      "0X1F",
+      "<<",
       "1e3",
       "- a",
       "a: b",

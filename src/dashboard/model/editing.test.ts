@@ -78,7 +78,13 @@ test("an object round-trips through YAML", () => {
 });
 
 test("syntax and alias errors have a position, and empty documents are omitted", () => {
-  expect(parseManifests("---\n---\na: [\n---\nb: *none").map(({ errors }) => errors.length)).toEqual([1, 1]);
+  expect(parseManifests("a: [")[0]!.errors).toMatchObject([{ from: 4, to: 4 }]);
+  expect(parseManifests("b: *none")[0]!.errors).toMatchObject([{ from: 4, to: 5 }]);
+  expect(parseManifests("---\n---\na: 1")).toHaveLength(1);
+});
+
+test("the editor reads scalars as the API server does", () => {
+  expect(parseManifests("args: [serve, ., e2, 010, no]")[0]!.value).toEqual({ args: ["serve", ".", "e2", 8, false] });
 });
 
 describe("versions", () => {

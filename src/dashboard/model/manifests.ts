@@ -1,17 +1,9 @@
-/** YAML parsing for the editor. It uses the `yaml` package, which reports each field's position in the text. */
-import { type Document, isMap, isNode, isScalar, parseAllDocuments, stringify } from "yaml";
-import { jsonInteger } from "#lib/base/index.ts";
+/** YAML parsing for the editor, which marks fields and errors in the text. */
+import { parseLocatedYamlDocuments } from "#api/index.ts";
+import { formatYaml, locatePath, YamlError, type YamlNode } from "#lib/yaml/index.ts";
 import type { Path } from "./schema.ts";
 
-/** Parses `yes` and `no` as booleans, as Kubernetes does. Timestamps stay strings. */
-const dialect = {
-  version: "1.1",
-  customTags: (tags) =>
-    tags.filter((tag) => typeof tag === "string" || !(tag.tag.endsWith(":timestamp") || tag.format === "TIME")),
-} satisfies Parameters<typeof parseAllDocuments>[1];
-
-export const toYaml = (value: unknown): string =>
-  stringify(value, { ...dialect, lineWidth: 0, aliasDuplicateObjects: false });
+export const toYaml = (value: unknown): string => formatYaml(value, { sortsKeys: false, indentsLists: true });
 
 /** A range of offsets in the text. */
 export interface Span {
@@ -27,33 +19,28 @@ export interface Manifest {
   readonly spanOf: (path: Path) => Span;
 }
 
-/** Omits empty documents. */
+/** Omits empty documents. If the text has an error, returns one manifest with that error. */
 export function parseManifests(text: string): readonly Manifest[] {
-  return parseAllDocuments(text, { ...dialect, prettyErrors: false, intAsBigInt: true })
-    .map((document): Manifest => {
-      const errors = document.errors.map(({ pos: [from, to], message }) => ({
-        from,
-        to: Math.min(to, text.length),
-        message,
-      }));
-      const spanOf = (path: Path) => spanIn(document, path);
-      try {
-        return { errors, spanOf, value: errors.length === 0 ? document.toJS({ reviver }) : undefined };
-      } catch (error) {
-        // Caused by an alias without an anchor, or by too many aliases.
-        return { errors: [{ ...spanOf([]), message: (error as Error).message }], spanOf, value: undefined };
-      }
-    })
-    .filter(({ value }) => value !== null);
+  try {
+    return parseLocatedYamlDocuments(text).map(({ root, value }) => ({
+      value,
+      errors: [],
+      spanOf: (path) => spanIn(root, path, text),
+    }));
+  } catch (error) {
+    if (!(error instanceof YamlError)) throw error;
+    const span = within(text, error.offset, error.offset + 1);
+    return [{ value: undefined, errors: [{ ...span, message: error.message }], spanOf: () => span }];
+  }
 }
 
-const reviver = (_key: unknown, value: unknown): unknown => (typeof value === "bigint" ? jsonInteger(value) : value);
-
-function spanIn(document: Document.Parsed, path: Path): Span {
-  const parent = document.getIn(path.slice(0, -1), true);
-  const pair = isMap(parent) ? parent.items.find(({ key }) => isScalar(key) && key.value === path.at(-1)) : undefined;
-  const found = pair?.key ?? document.getIn(path, true);
-  const node = isMap(found) ? (found.items[0]?.key ?? found) : found;
-  const [from, to] = (isNode(node) ? node.range : undefined) ?? [document.range[0], document.range[0]];
-  return { from, to };
+function spanIn(root: YamlNode, path: Path, text: string): Span {
+  const { node } = locatePath(root, path);
+  const { start, end } = node.type === "mapping" ? (node.pairs[0]?.key ?? node) : node;
+  return within(text, start, end);
 }
+
+const within = ({ length }: string, from: number, to: number): Span => ({
+  from: Math.min(from, length),
+  to: Math.min(to, length),
+});

@@ -170,7 +170,7 @@ describe("a project cannot exhaust memory", () => {
     const levels = lines(40, (at) => `x-${at + 1}: &a${at + 1} {<<: [*a${at}, *a${at}]}`);
     expect(() => load(`x-0: &a0 {a: b}\n${levels}`)).toThrow(byAliases);
     expect(() => load(`x-a: &a ${long}\nx-b: [${"*a,".repeat(40)}]`)).toThrow(byAliases);
-    expect(() => load("x-a: &a [*a]")).toThrow(byAliases);
+    expect(() => load("x-a: &a [*a]")).toThrow("compose.yaml:1: anchor 'a' value contains itself");
   });
 
   test("by variables", () => {
