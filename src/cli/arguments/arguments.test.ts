@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { parseDuration } from "./duration.ts";
-import { compareFields, parseFieldPath, readField } from "./field-path.ts";
+import { compareFields, parseFieldPath } from "./field-path.ts";
 
 describe("durations", () => {
   const cases = { "0": 0, "90s": 90_000, "5m": 300_000, "1h30m": 5_400_000, "1.5s": 1500, "500ms": 500, "-1s": -1000 };
@@ -22,10 +22,9 @@ describe("field paths", () => {
     [".status.nothing.at.all", undefined],
     [".status.toString", undefined],
   ];
-  for (const [path, value] of cases)
-    test(path, () => expect(readField(object, parseFieldPath(path))).toBe(value as never));
-  for (const path of ["{.items[*].name}", "{range .x}", ".a..b", ".a[x]"]) {
-    test(`${path} is rejected`, () => expect(() => parseFieldPath(path)).toThrow("is not a path to one field"));
+  for (const [path, value] of cases) test(path, () => expect(parseFieldPath(path)(object)[0]).toBe(value as never));
+  for (const path of ["{range .x}", ".a[x]"]) {
+    test(`${path} is rejected`, () => expect(() => parseFieldPath(path)).toThrow("is not a JSONPath expression"));
   }
 
   test("missing values come first; numbers are compared by value, also within names", () => {

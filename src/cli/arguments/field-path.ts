@@ -1,33 +1,17 @@
-/** Paths to one field, for `--sort-by` and `wait --for=jsonpath`. A small part of kubectl's JSONPath. */
+/** Selects and compares the fields of objects. */
+import { type JsonPath, parseJsonPath } from "#api/index.ts";
 import { compareNumbers, isNumeric } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
-export type FieldPath = readonly (string | number)[];
-
-/**
- * Parses a path such as `.metadata.name`, `{.status.conditions[0].type}`, `.metadata.labels.kubernetes\.io/os` or
- * `.data['a.b']`.
- */
-export function parseFieldPath(text: string): FieldPath {
-  const inner = /^\{(.*)\}$/s.exec(text)?.[1] ?? text;
-  const path: (string | number)[] = [];
-  const step = /\.((?:\\.|[^\s.[\]\\*])+)|\[(\d+)\]|\[(?:'([^']*)'|"([^"]*)")\]/y;
-  const dotted = /^[.[]/.test(inner) ? inner : `.${inner}`;
-  while (step.lastIndex < dotted.length) {
-    const match = step.exec(dotted);
-    if (!match) {
-      throw new UsageError(
-        `${JSON.stringify(text)} is not a path to one field; use one such as {.status.phase}, or use kubectl`,
-      );
-    }
-    const [, name, index, quoted, doubleQuoted] = match;
-    path.push(index === undefined ? (name?.replaceAll(/\\(.)/g, "$1") ?? quoted ?? doubleQuoted ?? "") : Number(index));
-  }
+/** Parses the JSONPath of `--sort-by` or `wait --for=jsonpath`, whose braces and leading dot are optional. */
+export function parseFieldPath(text: string): JsonPath {
+  const path = parseJsonPath((/^\{(.*)\}$/s.exec(text)?.[1] ?? text).replace(/^\$/, ""));
+  if (!path) throw new UsageError(`${JSON.stringify(text)} is not a JSONPath expression such as {.status.phase}`);
   return path;
 }
 
 /** Returns undefined if the object has no such field. */
-export function readField(object: unknown, path: FieldPath): unknown {
+export function readField(object: unknown, path: readonly (string | number)[]): unknown {
   return path.reduce<unknown>(
     (value, step) =>
       typeof value === "object" && value !== null && Object.hasOwn(value, step)

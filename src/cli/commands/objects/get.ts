@@ -1,9 +1,9 @@
 /** `agent get`: prints server-side tables, or objects as JSON or YAML. */
 import { createWatchDecoder, type DiscoveredResource } from "#api/client/index.ts";
-import { formatAge, isReason, keyOf, type KubeObject } from "#api/index.ts";
+import { formatAge, isReason, type JsonPath, keyOf, type KubeObject } from "#api/index.ts";
 import type { Table, TableRow } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
-import { compareFields, type FieldPath, parseFieldPath, readField } from "../../arguments/field-path.ts";
+import { compareFields, parseFieldPath } from "../../arguments/field-path.ts";
 import { fetchObjects, parseTargets, type Target, targetPath } from "../../arguments/targets.ts";
 import { singularName } from "../../connection/discovery.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -80,7 +80,7 @@ async function printRaw(io: Io, session: Session, path: string): Promise<void> {
   for await (const chunk of response.body ?? []) await io.write(chunk);
 }
 
-type SortedOptions = Omit<Options, "sortBy"> & { readonly sortBy: FieldPath | undefined };
+type SortedOptions = Omit<Options, "sortBy"> & { readonly sortBy: JsonPath | undefined };
 
 async function printObjects(
   io: Io,
@@ -149,9 +149,9 @@ async function settle<T>(
   return { found, errors: errors.filter((error) => !(options.ignoreNotFound && isReason(error, "NotFound"))) };
 }
 
-function sorted<T>(items: readonly T[], path: FieldPath | undefined, objectOf: (item: T) => unknown): readonly T[] {
+function sorted<T>(items: readonly T[], path: JsonPath | undefined, objectOf: (item: T) => unknown): readonly T[] {
   if (!path) return items;
-  return items.toSorted((a, b) => compareFields(readField(objectOf(a), path), readField(objectOf(b), path)));
+  return items.toSorted((a, b) => compareFields(path(objectOf(a))[0], path(objectOf(b))[0]));
 }
 
 const tableMediaType = "application/json;as=Table;g=meta.k8s.io;v=v1,application/json";

@@ -1,7 +1,7 @@
 /** `agent wait`: waits until a condition holds, a field has a value, or an object exists or is gone. */
-import { isReason, type KubeObject } from "#api/index.ts";
+import { isReason, type JsonPath, type KubeObject } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { type FieldPath, parseFieldPath, readField, textOf } from "../../arguments/field-path.ts";
+import { parseFieldPath, textOf } from "../../arguments/field-path.ts";
 import { chooseObjects, type ChosenObject, displayName, shortName } from "../../arguments/targets.ts";
 import { follow, limit } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -32,7 +32,7 @@ export type Goal =
   | { readonly type: "create" }
   | { readonly type: "delete" }
   | { readonly type: "condition"; readonly condition: string; readonly value: string }
-  | { readonly type: "field"; readonly path: FieldPath; readonly value?: string };
+  | { readonly type: "field"; readonly path: JsonPath; readonly value?: string };
 
 const defaultTimeout = "30s";
 /** A negative timeout means a week, as it does in kubectl. */
@@ -69,13 +69,20 @@ export function parseGoal(text: string): Goal {
     return { type: "condition", condition, value };
   }
   if (kind === "jsonpath") {
-    const [, path = "", value] = /^('?\{.*\}'?|[^=]+)(?:=(.*))?$/s.exec(rest) ?? [];
-    return { type: "field", path: parseFieldPath(path.replaceAll("'", "")), ...(value === undefined ? {} : { value }) };
+    // The `==` of a filter does not start the value.
+    const [, path = "", value] = /^('?\{.*\}'?|(?:==|[^=])+)(?:=(.*))?$/s.exec(rest) ?? [];
+    return {
+      type: "field",
+      path: parseFieldPath(unquote(path)),
+      ...(value !== undefined && { value: unquote(value) }),
+    };
   }
   throw new UsageError(
     `--for takes condition=NAME, delete, create or jsonpath={.path}=VALUE, not ${JSON.stringify(text)}`,
   );
 }
+
+const unquote = (text: string): string => text.replace(/^(['"])(.*)\1$/s, "$2");
 
 export function isReached(goal: Goal, object: KubeObject | undefined): boolean {
   if (goal.type === "delete") return object === undefined;
@@ -86,22 +93,28 @@ export function isReached(goal: Goal, object: KubeObject | undefined): boolean {
     case "condition":
       return hasCondition(object, goal.condition, goal.value);
     case "field": {
-      const found = readField(object, goal.path);
-      return found !== undefined && (goal.value === undefined || textOf(found) === goal.value);
+      const [found, ...others] = goal.path(object);
+      if (others.length > 0) throw new UsageError("the JSONPath expression matches more than one value");
+      return found !== undefined && (goal.value === undefined || textOf(found).trim() === goal.value.trim());
     }
   }
 }
 
 interface StatusLike {
-  readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+  readonly conditions?: readonly {
+    readonly type: string;
+    readonly status: string;
+    readonly observedGeneration?: number;
+  }[];
   readonly observedGeneration?: number;
 }
 
-/** A status with an older `observedGeneration` does not count. */
+/** A condition from an older generation does not count. Its own `observedGeneration` overrides the status's. */
 function hasCondition(object: KubeObject, type: string, value: string): boolean {
   const { status = {} } = object as KubeObject & { status?: StatusLike };
-  if ((status.observedGeneration ?? Infinity) < (object.metadata.generation ?? 0)) return false;
   const found = status.conditions?.find((each) => each.type.toLowerCase() === type.toLowerCase());
+  const observedGeneration = found?.observedGeneration ?? status.observedGeneration ?? Infinity;
+  if (observedGeneration < (object.metadata.generation ?? 0)) return false;
   return found?.status.toLowerCase() === value.toLowerCase();
 }
 
