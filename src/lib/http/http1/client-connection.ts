@@ -14,7 +14,7 @@ import {
 import { type BodyParts, BodyReader } from "./body-reader.ts";
 import { BodyFormat, formatRequest } from "./format.ts";
 import { parseResponse } from "./head.ts";
-import { headLength, type HeadLimits } from "./head-parser.ts";
+import { findResponseHead, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 
@@ -153,9 +153,15 @@ export class Http1ClientConnection implements ClientConnection {
   };
 
   #readHead(exchange: ClientExchange, bytes: Uint8Array): number {
-    const length = headLength(bytes, this.#limits);
-    if (length === undefined) return 0;
-    const { head, framing, isKept } = parseResponse(bytes, length, this.#limits, exchange.method);
+    const found = findResponseHead(bytes, this.#limits);
+    if (found === undefined) return 0;
+    const { length, normalized } = found;
+    const { head, framing, isKept } = parseResponse(
+      normalized ?? bytes,
+      normalized?.length ?? length,
+      this.#limits,
+      exchange.method,
+    );
     if (head.status < 200 && head.status !== 101) {
       exchange.events.onInterim?.(head);
       return length;
@@ -167,7 +173,8 @@ export class Http1ClientConnection implements ClientConnection {
     if (head.status === 101 && head.upgrade === undefined) {
       throw new HttpError(502, "the server switched protocols without an Upgrade header");
     }
-    exchange.isKept = isKept;
+    // A bare LF may have been injected into a header value, to forge a second response.
+    exchange.isKept = isKept && normalized === undefined;
     exchange.body = new BodyReader(framing, this.#limits);
     exchange.isTunnel = head.status === 101;
     if (!head.hasBody && !exchange.isTunnel) this.#release(exchange);

@@ -44,6 +44,27 @@ export function headLength(bytes: Uint8Array, { bytesMax }: HeadLimits): number 
   return undefined;
 }
 
+/**
+ * Like `headLength`, but a line may also end in a bare LF (RFC 9112 §2.2), as in the output of CGI scripts. In that case,
+ * `normalized` is the head with CRLF.
+ */
+export function findResponseHead(
+  bytes: Uint8Array,
+  { bytesMax }: HeadLimits,
+): { readonly length: number; readonly normalized: Uint8Array | undefined } | undefined {
+  let hasBareLineFeed = false;
+  for (let at = bytes.indexOf(LF); at !== -1 && at < bytesMax + 4; at = bytes.indexOf(LF, at + 1)) {
+    const isBare = bytes[at - 1] !== CR;
+    hasBareLineFeed ||= isBare;
+    if (bytes[at - (isBare ? 1 : 2)] !== LF) continue;
+    const length = at + 1;
+    if (!hasBareLineFeed) return { length, normalized: undefined };
+    return { length, normalized: Buffer.from(latin1Of(bytes, length).replace(/\r?\n/g, "\r\n"), "latin1") };
+  }
+  if (bytes.length > bytesMax + 3) throw new HttpError(431, "the headers are too long");
+  return undefined;
+}
+
 /** The first `length` bytes are exactly one head. */
 export function parseRequestHead(bytes: Uint8Array, length: number, limits: HeadLimits): ParsedRequest {
   const text = latin1Of(bytes, length);

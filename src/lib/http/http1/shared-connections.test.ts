@@ -74,3 +74,13 @@ test("status 101 alone opens no tunnel", () => {
   respond("HTTP/1.1 101 OK\r\n\r\n");
   expect(outcomes).toEqual(["the server switched protocols without an Upgrade header"]);
 });
+
+test.each(["HTTP/1.1 200 OK\r\nContent-Length: 0\n\n", "HTTP/1.1 200 OK\nContent-Length: 0\n\r\n"])(
+  "the response %j is delivered, and ends the connection",
+  (response) => {
+    const { connection, outcomes, forward, respond } = start();
+    forward("GET");
+    respond(response);
+    expect([outcomes, connection.canRequest]).toEqual([[200], false]);
+  },
+);
