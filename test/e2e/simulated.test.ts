@@ -31,7 +31,8 @@ function demandsOn(folder: string): readonly object[] {
   ];
   const container = { name: "app", image: "app:1", volumeMounts, securityContext: { privileged: true } };
   const pod = objectOf("Pod", "app", {
-    securityContext: { fsGroup: 1000 },
+    securityContext: { fsGroup: 1000, runAsNonRoot: true },
+    initContainers: [{ name: "setup", image: "app:1" }],
     containers: [{ ...container, ports: [{ containerPort: 80, hostPort: 8080 }] }],
     volumes,
   });

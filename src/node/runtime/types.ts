@@ -313,6 +313,8 @@ export interface ContainerConfig {
   /** A signal name such as `SIGQUIT`. Defaults to the image's signal. */
   readonly stopSignal?: string;
   readonly overrides?: ProcessOverrides;
+  /** Set for init containers and the containers of Jobs, but not sidecars. Only a simulation needs to know. */
+  readonly runsToCompletion?: true;
   /** Host devices that the container may use. */
   readonly devices?: readonly DeviceMapping[];
   /** Hooks run one after another when all mounts are complete, before the container's own process. */

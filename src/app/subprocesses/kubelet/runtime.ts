@@ -48,8 +48,8 @@ export const containerRuntime = defineComponent({
 async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRuntime> {
   const { world, config, paths } = options;
   if (config.runtime === "simulated") {
-    const { createSimulatedRuntime } = await import("#node/runtime/index.ts");
-    return { runtime: createSimulatedRuntime({ world }) };
+    const { createSimulatedRuntime, standInScripts } = await import("#node/runtime/index.ts");
+    return { runtime: createSimulatedRuntime({ world, ...standInScripts }) };
   }
   const network = config.podNetwork === "cni" ? undefined : createNetwork(options);
   const common = { world, directory: paths.runtime };

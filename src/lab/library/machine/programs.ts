@@ -7,9 +7,10 @@ import {
   type ContainerScript,
   createSimulatedRuntime,
   type Runtime,
-  type ScriptedProcess,
   type SandboxConfig,
+  type ScriptedProcess,
   type SimulatedRuntime,
+  standInScripts,
 } from "#node/runtime/index.ts";
 import { millisecondsOf } from "../duration.ts";
 import type { ClusterOptions, Container, Handler, Image } from "../types.ts";
@@ -55,7 +56,8 @@ export class Programs {
     this.runtime = createSimulatedRuntime({
       world: options.world,
       podCidr: options.podCidr,
-      registry: (reference) => (this.#imageOf(reference) ? {} : { error: `${reference}: not found` }),
+      registry: (reference) =>
+        this.#imageOf(reference) ? standInScripts.registry() : { error: `${reference}: not found` },
       script: (config, sandbox) => this.#scriptOf(config, sandbox),
     });
   }

@@ -2,6 +2,7 @@
 import {
   aggregateRequests,
   containerOptionsOf,
+  controllerOf,
   fenceAfterMs,
   isSidecar,
   quantityValue,
@@ -116,6 +117,11 @@ function bandwidthOf({ metadata: { annotations = {} } }: Pod): Pick<SandboxConfi
   return ingress === undefined && egress === undefined ? {} : { bandwidth: { ingress, egress } };
 }
 
+function runsToCompletion(pod: Pod, containerName: string): boolean {
+  const initContainer = specOf(pod).initContainers?.find(({ name }) => name === containerName);
+  return initContainer ? !isSidecar(initContainer) : controllerOf(pod)?.kind === "Job";
+}
+
 const kernelHostnameMax = 64;
 
 function kernelHostnameOf(pod: Pod, names: ClusterNames): string {
@@ -184,6 +190,7 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
     stopSignal: container.lifecycle?.stopSignal,
     devices: injection.devices,
     hooks: injection.hooks,
+    ...(runsToCompletion(pod, container.name!) && { runsToCompletion: true }),
     labels: { ...podLabels(pod), "io.kubernetes.container.name": container.name! },
     annotations: {
       [containerHashAnnotation]: containerHash(container),

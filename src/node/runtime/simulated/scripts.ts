@@ -73,3 +73,9 @@ export interface PullScript {
   readonly user?: string;
   readonly sizeBytes?: number;
 }
+
+/** Lets real charts start: every image satisfies `runAsNonRoot`, and init containers and Jobs succeed. */
+export const standInScripts = {
+  registry: () => ({ user: "65532" }),
+  script: ({ runsToCompletion }) => (runsToCompletion ? { exitAfterMs: 1_000 } : {}),
+} satisfies Partial<SimulatedRuntimeOptions>;
