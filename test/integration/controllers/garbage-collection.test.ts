@@ -72,6 +72,34 @@ describe("the garbage collector", () => {
     expect(queued).toEqual([orphan.uid]);
   });
 
+  test("deletes non-blocking dependents in the foreground, although another finalizer keeps the owner", async () => {
+    await add("child", [{ ...(await add("a", [], held)), blockOwnerDeletion: false }]);
+    const { collector } = await start();
+    await collector.settle();
+    await remove("a", "Foreground");
+    await collector.settle();
+    expect(await api.names(secrets)).toEqual(["a (terminating)"]);
+  });
+
+  test("a wrong reference to an unwatched owner does not delete its real dependents", async () => {
+    const owner = referenceTo(await api.add(configMaps, { metadata: { name: "owner" } }));
+    await add("foreign", [owner], { namespace: "kube-public" });
+    const { collector } = await start([served(secrets), served(configMaps, ["get"])]);
+    await collector.settle();
+    await add("child", [owner]);
+    await collector.settle();
+    expect(await api.names(secrets)).toEqual(["child"]);
+  });
+
+  test("keeps the orphan finalizer until a new kind has been listed", async () => {
+    const { uid } = await add("a");
+    const { collector, kinds } = await start();
+    await remove("a", "Orphan");
+    await collector.sync();
+    kinds.added(served(configMaps));
+    expect([await collector.reconcileStale(uid), collector.writes]).toEqual([{ requeueAfterMs: 250 }, []]);
+  });
+
   test("orphans dependents before it removes the owner's finalizer", async () => {
     const other = await add("other");
     await add("child", [await add("owner", [], held), other]);

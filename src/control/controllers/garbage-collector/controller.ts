@@ -2,8 +2,13 @@
 import type { KubeObject } from "#api/index.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import type { Client, ReconcileResult } from "#api/client/index.ts";
-import type { ControllerContext, ControllerDescriptor, ControllerParts } from "../controller.ts";
-import { ifFound } from "../shared/writes.ts";
+import {
+  type ControllerContext,
+  type ControllerDescriptor,
+  type ControllerParts,
+  eventPermission,
+} from "../controller.ts";
+import { ifFound, writeAll } from "../shared/writes.ts";
 import { OwnerGraph, ownersOf, type GraphNode } from "./graph.ts";
 import { Observer } from "./observer.ts";
 import { canOwn, OwnerStates } from "./owner-states.ts";
@@ -12,14 +17,19 @@ import { planCollection, type CollectionPlan, type OwnerState } from "./plan.ts"
 /** Interval for rechecking an owner that exists on the API server but is not in any informer. */
 const lookUpAgainMs = 30_000;
 
+const listPollMs = 250;
+
 export const garbageCollector: ControllerDescriptor = {
   name: "generic-garbage-collector",
   concurrency: 20,
-  permissions: [{ apiGroups: ["*"], resources: ["*"], verbs: ["delete", "get", "list", "patch", "watch"] }],
+  permissions: [
+    { apiGroups: ["*"], resources: ["*"], verbs: ["delete", "get", "list", "patch", "watch"] },
+    eventPermission,
+  ],
   setUp,
 };
 
-function setUp({ client, world, informers, kinds }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers, kinds, recorder }: ControllerContext): ControllerParts {
   let enqueue: (uid: string) => void = () => undefined;
   const wake = (uid: string) => enqueue(uid);
   const graph = new OwnerGraph();
@@ -33,6 +43,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     else observer.undecided.add(uid);
     const states = new Map<string, OwnerState>();
     if (!node.metadata.deletionTimestamp) {
+      reportInvalidOwners(node);
       for (const owner of ownersOf(node)) states.set(owner.uid, await owners.stateOf(node, owner));
     }
     // The object may have changed during the requests above.
@@ -42,11 +53,36 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     // a user in another namespace block this deletion indefinitely.
     const dependents = graph.dependentsOf(uid).filter((each) => canOwn(latest, each));
     const plan = planCollection({ node: latest, dependents, stateOf: (owner) => states.get(owner.uid) ?? "unknown" });
+    if (plan.type === "removeFinalizer" || plan.type === "orphanDependents") {
+      // An unseen dependent would be deleted later, instead of being orphaned or awaited.
+      if (observer.isListing) return { requeueAfterMs: listPollMs };
+      if (plan.type === "removeFinalizer") await collectOnce(dependents);
+    }
     if (plan.type === "wakeDependents") for (const { metadata } of plan.dependents) wake(metadata.uid!);
     else await carryOut(client, latest, plan);
     // An owner that is created and deleted between two informer lists produces no event, so poll for it.
     const hasUnseenOwner = states.entries().some(([owner, state]) => state === "present" && !graph.get(owner));
     return hasUnseenOwner ? { requeueAfterMs: lookUpAgainMs } : undefined;
+  }
+
+  /** Dependents that do not block their owner get one attempt while the owner still counts as waiting. */
+  async function collectOnce(dependents: readonly GraphNode[]): Promise<void> {
+    const uids = dependents.flatMap(({ metadata }) => (metadata.deletionTimestamp ? [] : metadata.uid!));
+    await writeAll(uids, (uid) => reconcile(uid).catch(() => wake(uid)));
+  }
+
+  function reportInvalidOwners(node: GraphNode): void {
+    const { resource, metadata } = node;
+    for (const { kind, name, uid } of ownersOf(node)) {
+      const owner = graph.get(uid);
+      if (!owner || canOwn(owner, node)) continue;
+      const apiVersion = resource.group ? `${resource.group}/${resource.version}` : resource.version;
+      const message = `ownerRef ${kind} ${name} does not exist in namespace "${metadata.namespace ?? ""}"`;
+      recorder.event(
+        { apiVersion, kind: resource.kind, metadata },
+        { type: "Warning", reason: "OwnerRefInvalidNamespace", message },
+      );
+    }
   }
 
   return {

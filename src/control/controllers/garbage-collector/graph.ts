@@ -17,7 +17,7 @@ export class OwnerGraph {
   readonly #nodes = new Table<GraphNode>((node, uid) => uidOf(node) === uid);
   /** Table slots of each owner's dependents, by owner UID. */
   readonly #dependents = new Map<string, Set<number>>();
-  /** UIDs of owners known to be deleted. The collector looks up other missing owners on the API server. */
+  /** The UIDs of deleted objects, and the keys of lookups that found nothing. */
   readonly #absent = new Cache<string, true>({
     name: "absent-owners",
     bytesMax: 2 * 1024 * 1024,
@@ -37,13 +37,13 @@ export class OwnerGraph {
     return Array.from(this.#dependents.get(uid) ?? [], (slot) => this.#nodes.at(slot)!);
   }
 
-  /** Reports whether the object was deleted or not found. UIDs are never reused, so this cannot go stale. */
-  isAbsent(uid: string): boolean {
-    return this.#absent.get(uid) ?? false;
+  /** `key` is a UID, or contains one. UIDs are never reused, so this cannot go stale. */
+  isAbsent(key: string): boolean {
+    return this.#absent.get(key) ?? false;
   }
 
-  noteAbsent(uid: string): void {
-    this.#absent.set(uid, true);
+  noteAbsent(key: string): void {
+    this.#absent.set(key, true);
   }
 
   /** Adds or updates an object. Returns the UIDs of objects that may now need to be collected or finalized. */

@@ -14,6 +14,9 @@ const listsMax = 16;
  */
 const listWaitMs = 1_000;
 
+/** How long a stalled list delays the owners that wait for their dependents, as upstream. */
+const syncTimeoutMs = 30_000;
+
 export interface ObserverOptions {
   readonly clock: Clock;
   readonly informers: InformerSet;
@@ -28,6 +31,8 @@ export class Observer {
   readonly #of: ObserverOptions;
   readonly #informers = new Map<DiscoveredResource, Informer<KubeObject>>();
   readonly #waiting: DiscoveredResource[] = [];
+  /** When each kind was discovered, until its initial list is in the graph. */
+  readonly #unlistedSince = new Map<DiscoveredResource, number>();
   readonly #synced = Promise.withResolvers<void>();
   #cancelWait: Cancel = () => undefined;
   /**
@@ -41,6 +46,7 @@ export class Observer {
       added: (kind) => this.#add(kind),
       removed: (kind, ended) => {
         of.owners.removeKind(kind);
+        this.#unlistedSince.delete(kind);
         void ended.then(() => this.#forget(kind));
       },
     });
@@ -51,13 +57,21 @@ export class Observer {
     return this.#synced.promise;
   }
 
+  /** Whether the graph may still lack dependents. */
+  get isListing(): boolean {
+    const nowMs = this.#of.clock.monotonicMs();
+    return this.#unlistedSince.values().some((sinceMs) => nowMs - sinceMs < syncTimeoutMs);
+  }
+
   stop(): void {
     this.#cancelWait();
   }
 
   #add(kind: DiscoveredResource): void {
-    if (!supports(kind, "delete", "list", "watch", "patch") || kind.plural === "events") return;
-    this.#of.owners.addKind(kind);
+    const isCollected = supports(kind, "delete", "list", "watch", "patch") && kind.plural !== "events";
+    if (isCollected || supports(kind, "get")) this.#of.owners.addKind(kind);
+    if (!isCollected) return;
+    this.#unlistedSince.set(kind, this.#of.clock.monotonicMs());
     this.#waiting.push(kind);
     if (this.#waiting.length === 1) void this.#observeAll();
   }
@@ -78,7 +92,7 @@ export class Observer {
 
   async #observe(kind: DiscoveredResource): Promise<void> {
     const { informers, graph, owners, wake } = this.#of;
-    if (!owners.isServed(kind)) return;
+    if (!owners.isServed(kind)) return void this.#unlistedSince.delete(kind);
     const informer = informers.informer<KubeObject>(kind, { metadataOnly: true });
     this.#informers.set(kind, informer);
     await informer.synced;
@@ -88,6 +102,7 @@ export class Observer {
       const affected = type === "deleted" ? graph.delete(uid) : graph.put({ resource: kind, metadata });
       for (const each of affected) if (!owners.isSettled(each)) wake(each);
     });
+    this.#unlistedSince.delete(kind);
     for (const uid of this.undecided) wake(uid);
   }
 

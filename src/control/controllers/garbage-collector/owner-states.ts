@@ -60,6 +60,7 @@ export class OwnerStates {
       return isWaitingForDependents(known) ? "waiting" : "present";
     }
     if (!known && this.#graph.isAbsent(owner.uid)) return "absent";
+    if (this.#graph.isAbsent(lookupKey(node, owner))) return "absent";
     return resource ? undefined : "unknown";
   }
 
@@ -79,10 +80,14 @@ export class OwnerStates {
       // exist.
       if (error.status.details?.name !== owner.name) return "unknown";
     }
-    if (!this.#graph.get(owner.uid)) this.#graph.noteAbsent(owner.uid);
+    this.#graph.noteAbsent(lookupKey(node, owner));
     return "absent";
   }
 }
+
+/** A reference with the wrong name or namespace finds nothing, which must not condemn the owner's real dependents. */
+const lookupKey = ({ metadata }: GraphNode, { apiVersion, kind, name, uid }: OwnerReference): string =>
+  JSON.stringify([apiVersion, kind, metadata.namespace, name, uid]);
 
 const idOf = ({ group, kind }: { readonly group: string; readonly kind: string }): string => `${group}/${kind}`;
 

@@ -3,7 +3,7 @@
  *
  * ```
  * terminating, orphan finalizer               remove the dependents' owner references, then the finalizer
- * terminating, foregroundDeletion finalizer   wait for blocking dependents, then remove the finalizer
+ * terminating, foregroundDeletion finalizer   delete all dependents, wait for the blocking ones, then remove the finalizer
  * terminating otherwise                       do nothing
  * no owners, or at least one present          keep; remove references to absent or waiting owners
  * all owners absent or waiting                delete
@@ -29,7 +29,7 @@ export type CollectionPlan =
   | { readonly type: "keep" }
   | { readonly type: "orphanDependents"; readonly dependents: readonly GraphNode[] }
   | { readonly type: "removeFinalizer"; readonly finalizer: string }
-  /** The owner waits for these dependents, which are processed next. */
+  /** The owner waits for some of these dependents, which are processed next. */
   | { readonly type: "wakeDependents"; readonly dependents: readonly GraphNode[] }
   | { readonly type: "setOwners"; readonly ownerReferences: readonly OwnerReference[] }
   | {
@@ -69,9 +69,8 @@ function planDeparture(node: GraphNode, dependents: readonly GraphNode[]): Colle
       : { type: "removeFinalizer", finalizer: orphanFinalizer };
   }
   if (!hasFinalizer(node, foregroundFinalizer)) return { type: "keep" };
-  const blocking = dependents.filter((each) => isBlocking(each, node));
-  return blocking.length > 0
-    ? { type: "wakeDependents", dependents: blocking }
+  return dependents.some((each) => isBlocking(each, node))
+    ? { type: "wakeDependents", dependents }
     : { type: "removeFinalizer", finalizer: foregroundFinalizer };
 }
 
