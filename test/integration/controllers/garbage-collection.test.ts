@@ -456,3 +456,13 @@ describe("the pod garbage collector", () => {
     expect(await api.names(pods)).toEqual(["a", "c"]);
   });
 });
+
+test("a stale informer does not make the namespace controller empty a recreated namespace", async () => {
+  await api.add(namespaces, { metadata: { name: "reused", ...terminating } });
+  const controller = new Stepper(api, namespaceController);
+  controller.intercept = (line) => line === "DELETE secrets" && failure(405, "MethodNotAllowed");
+  await controller.reconcile("reused");
+  await api.add(namespaces, { metadata: { name: "reused" } });
+  await controller.reconcileStale("reused");
+  expect(controller.writes).toEqual([]);
+});

@@ -1,5 +1,5 @@
 /** Deletes the contents of a terminating namespace, then removes its finalizer. */
-import { semanticallyEqual } from "#api/index.ts";
+import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import {
   collectionPath,
@@ -40,8 +40,11 @@ export const namespaceController = defineController({
     return {
       watches: [watch(pods, keysForPod)],
       memories: [{ forget: (name) => void deletions.delete(name) }],
-      async reconcile(namespace, name) {
-        if (!namespace.metadata.deletionTimestamp || !hasFinalizer(namespace)) return;
+      async reconcile(cached, name) {
+        if (!needsCleanup(cached)) return void deletions.delete(name);
+        // Content is deleted by name, so make sure that the name does not belong to a new namespace.
+        const namespace = await ifFound(client.get(namespaceResource, { name }));
+        if (!namespace || !needsCleanup(namespace)) return;
         // Run discovery every time, or objects of a newly added kind would outlive their namespace.
         const { resources, stale } = await discoverResources(client);
         const discoveryErrors = stale.map((each) => `${each}: stale GroupVersion discovery: ${each}`);
@@ -95,16 +98,15 @@ async function deleteContent(client: Client, resources: readonly DiscoveredResou
 
 /** Returns what remains: objects held back by finalizers or grace periods. */
 async function deleteAll(client: Client, resource: DiscoveredResource, namespace: string): Promise<Remainder> {
-  const isCollection = supports(resource, "deletecollection");
-  if (isCollection) {
-    const body = JSON.stringify({ kind: "DeleteOptions", apiVersion: "v1", propagationPolicy: "Background" });
-    await client.raw(collectionPath(resource, namespace), { method: "DELETE", body });
-  }
-  const { items } = await client.list(resource, { namespace, metadataOnly: true });
+  const body = JSON.stringify({ kind: "DeleteOptions", apiVersion: "v1", propagationPolicy: "Background" });
+  const isCollection =
+    supports(resource, "deletecollection") &&
+    (await ifServed(client.raw(collectionPath(resource, namespace), { method: "DELETE", body }))) !== undefined;
+  const items = (await ifServed(client.list(resource, { namespace, metadataOnly: true })))?.items ?? [];
   if (!isCollection) {
     for (const { metadata } of items) {
       const target = { name: metadata.name!, namespace };
-      await ifFound(client.delete(resource, target, { propagationPolicy: "Background" }));
+      await ifServed(client.delete(resource, target, { propagationPolicy: "Background" }));
     }
   }
   const finalizers = new Map<string, number>();
@@ -112,6 +114,16 @@ async function deleteAll(client: Client, resource: DiscoveredResource, namespace
     finalizers.set(name, (finalizers.get(name) ?? 0) + 1);
   }
   return { resource: nameOf(resource), count: items.length, finalizers };
+}
+
+/** An aggregated API may advertise a verb or a kind that it does not serve. */
+async function ifServed<T>(request: Promise<T>): Promise<T | undefined> {
+  try {
+    return await request;
+  } catch (error) {
+    if (isReason(error, "NotFound", "MethodNotAllowed")) return undefined;
+    throw error;
+  }
 }
 
 const nameOf = ({ plural, group }: DiscoveredResource): string => `${plural}.${group}`;
@@ -132,9 +144,8 @@ async function writeConditions(
   await unlessChanged(client.update(namespaceResource, next, { subresource: "status" }));
 }
 
-function hasFinalizer(namespace: Namespace): boolean {
-  return (namespace.spec?.finalizers ?? []).includes(namespaceFinalizer);
-}
+const needsCleanup = ({ metadata, spec }: Namespace): boolean =>
+  metadata.deletionTimestamp !== undefined && (spec?.finalizers ?? []).includes(namespaceFinalizer);
 
 async function inBatches<T>(items: readonly T[], action: (item: T) => Promise<void>): Promise<void> {
   for (let at = 0; at < items.length; at += parallelMax) {
