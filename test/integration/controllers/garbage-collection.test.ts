@@ -466,3 +466,13 @@ test("a stale informer does not make the namespace controller empty a recreated 
   await controller.reconcileStale("reused");
   expect(controller.writes).toEqual([]);
 });
+
+test("pod GC deletes evicted pods first, and continues after a failure", async () => {
+  const evicted = { status: { phase: "Failed", reason: "Evicted" } };
+  await api.add(pods, podOf("a", [], { status: { phase: "Succeeded" } }));
+  for (const name of ["b", "c"]) await api.add(pods, podOf(name, [], evicted));
+  const collector = new Stepper(api, podGarbageCollector, { terminatedPodThreshold: 1 });
+  collector.intercept = (line) => line === "DELETE pods/b" && failure(403, "Forbidden");
+  await collector.reconcile("cluster");
+  expect(await api.names(pods)).toEqual(["a", "b"]);
+});

@@ -54,6 +54,7 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
   });
   nodes.subscribe(({ type, object }) => {
     if (type === "deleted") noteMissing(object.metadata.name);
+    else missingSince.delete(object.metadata.name!);
   });
 
   async function reconcile(): Promise<ReconcileResult> {
@@ -74,8 +75,13 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
     });
     const missing = await missingNodes(new Set(plan.orphaned.map((pod) => pod.spec!.nodeName!)));
     const orphaned = plan.orphaned.filter((pod) => missing.has(pod.spec!.nodeName!));
-    for (const pod of orphaned) await remove(pod, "PodGC: node no longer exists");
-    for (const pod of [...plan.abandoned, ...plan.unscheduled, ...plan.surplus]) await remove(pod);
+    for (const pod of new Set([...orphaned, ...plan.abandoned, ...plan.unscheduled, ...plan.surplus])) {
+      const { namespace, name } = pod.metadata;
+      // A webhook that protects one pod must not keep the others. The next pass tries again.
+      await remove(pod, missing.has(pod.spec?.nodeName ?? "") ? "PodGC: node no longer exists" : undefined).catch(
+        (error: unknown) => world.log.warn("failed to delete a pod", { namespace, pod: name, error }),
+      );
+    }
     return { requeueAfterMs: periodMs };
   }
 

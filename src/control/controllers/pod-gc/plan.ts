@@ -24,7 +24,7 @@ export interface PodGcPlan {
   readonly abandoned: readonly Pod[];
   /** Terminating pods that were never scheduled, so no kubelet will confirm termination. */
   readonly unscheduled: readonly Pod[];
-  /** The oldest terminated pods beyond the retention limit. */
+  /** The terminated pods beyond the retention limit: evicted ones first, and then the oldest. */
   readonly surplus: readonly Pod[];
 }
 
@@ -41,7 +41,12 @@ export function planPodGc(facts: PodGcFacts): PodGcPlan {
   const leaving = new Set(orphaned);
   const terminated = pods.filter((pod) => isPodTerminal(pod) && !pod.metadata.deletionTimestamp && !leaving.has(pod));
   const count = terminatedMax > 0 ? Math.max(0, terminated.length - terminatedMax) : 0;
-  return { orphaned, abandoned, unscheduled, surplus: terminated.sort(byAge).slice(0, count) };
+  return {
+    orphaned,
+    abandoned,
+    unscheduled,
+    surplus: terminated.sort((a, b) => Number(isEvicted(b)) - Number(isEvicted(a)) || byAge(a, b)).slice(0, count),
+  };
 }
 
 /** The taint is ignored if the node is ready or uses offline mode. */
@@ -49,6 +54,8 @@ export function isOutOfService(node: Node | undefined): boolean {
   const isReady = findCondition(node?.status?.conditions, "Ready")?.status === "True";
   return !isReady && !keepsPods(node) && (node?.spec?.taints ?? []).some(({ key }) => key === outOfServiceTaint);
 }
+
+const isEvicted = ({ status }: Pod): boolean => status?.phase === "Failed" && status.reason === "Evicted";
 
 function byAge(a: Pod, b: Pod): number {
   const age = (pod: Pod) => parseTime(pod.metadata.creationTimestamp) ?? 0;
