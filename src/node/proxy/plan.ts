@@ -353,14 +353,14 @@ function toCandidate(endpoint: Endpoint, port: number, nodeName: string): Candid
   // The API allows several addresses, and consumers use the first.
   const address = canonicalIp(endpoint.addresses[0] ?? "");
   if (address === undefined) return undefined;
-  const { ready = true, serving, terminating = false } = endpoint.conditions ?? {};
+  const { ready = true, serving = true, terminating = false } = endpoint.conditions ?? {};
   return {
     address,
     port,
     local: endpoint.nodeName === nodeName,
     hints: endpoint.hints,
     ready,
-    serving: serving ?? ready,
+    serving,
     terminating,
   };
 }

@@ -2,6 +2,7 @@
 import { isNamespaceTerminating, isReason, keyOf } from "#api/index.ts";
 import type { Endpoints, Service } from "#api/types/core.v1.ts";
 import { resourceReferences, type ReconcileResult } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import {
   eventPermission,
   watch,
@@ -31,37 +32,49 @@ export const endpointsController: ControllerDescriptor = {
   setUp,
 };
 
-function setUp({ client, world, informers }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers, recorder }: ControllerContext): ControllerParts {
   const services = informers.informer(resources.services);
   const pods = indexPods(informers.informer(resources.pods));
   const nodes = informers.informer(resources.nodes);
   const endpoints = informers.informer(resources.endpoints);
   const selections = createPodSelections(services, pods, endpointsSelector);
   const throttle = new Throttle(world.clock, podsPerMsListed);
+  /** The UID that the Endpoints of each deleted Service had at the time. */
+  const leftovers = new Map<string, string>();
+  services.subscribe(({ type, object }) => {
+    const uid = type === "deleted" ? endpoints.get(keyOf(object))?.metadata.uid : undefined;
+    if (uid === undefined) leftovers.delete(keyOf(object));
+    else leftovers.set(keyOf(object), uid);
+  });
 
   async function reconcile(key: string): Promise<ReconcileResult> {
     const service = services.get(key);
     const present = endpoints.get(key);
     if (service) return update(key, service, present);
     throttle.forget(key);
-    // Endpoints have no owner reference, so delete them here. Keep user-created Endpoints of selectorless Services.
+    // Endpoints have no owner reference, so delete them here. Keep those that a user creates ahead of their Service.
     const isManaged = present?.metadata.labels?.[endpointsManagedByLabel] === "endpoint-controller";
-    if (isManaged) await deleteObject(client, resources.endpoints, present);
+    if (present && (isManaged || leftovers.get(key) === present.metadata.uid))
+      await deleteObject(client, resources.endpoints, present);
+    leftovers.delete(key);
   }
 
   async function update(key: string, service: Service, present: Endpoints | undefined): Promise<ReconcileResult> {
-    if (!hasManagedEndpoints(service) || service.metadata.deletionTimestamp) return;
+    if (!hasManagedEndpoints(service)) return;
     const waitMs = throttle.waitMs(key);
     if (waitMs > 0) return { requeueAfterMs: waitMs };
     const selected = selections.podsOf(key);
     throttle.ran(key, selected.length);
     const plan = planEndpoints({ service, pods: selected, metrics: metricsEndpointsOf(service, nodes), present });
+    if (plan.type === "none") return;
     try {
-      if (plan.type === "create") await client.create(resources.endpoints, plan.endpoints);
-      else if (plan.type === "update") await client.update(resources.endpoints, plan.endpoints);
+      await client[plan.type](resources.endpoints, plan.endpoints);
     } catch (error) {
       // The name is fixed, so a stale informer causes a rejected write and never a duplicate object.
-      if (!isReason(error, "AlreadyExists", "Conflict") && !isNamespaceTerminating(error)) throw error;
+      if (isReason(error, "AlreadyExists", "Conflict") || isNamespaceTerminating(error)) return;
+      const reason = plan.type === "create" ? "FailedToCreateEndpoint" : "FailedToUpdateEndpoint";
+      recorder.event(plan.endpoints, { type: "Warning", reason, message: errorMessage(error) });
+      throw error;
     }
   }
 

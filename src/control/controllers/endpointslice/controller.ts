@@ -106,7 +106,7 @@ export const endpointSliceController = defineController({
           pods: selected,
           metrics: metricsEndpointsOf(service, nodes),
           slices: slices.byIndex(byService, key),
-          nodeLabels: (name) => nodes.get(name)?.metadata.labels,
+          nodeLabels: (name) => nodes.get(name) && (nodes.get(name)!.metadata.labels ?? {}),
           zoneSizes: wantsTopologyHints(service) ? zoneSizesOf(nodes.list()) : undefined,
         });
         reportHints(service, plan.hintsProblem);

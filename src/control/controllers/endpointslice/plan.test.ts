@@ -155,6 +155,7 @@ describe("planSlices", () => {
       testPod("none", { ip: "10.0.0.9" }),
     ]);
     expect(slices.items.map((each) => [each.ports?.[0]?.port, each.endpoints?.length]).sort()).toEqual([
+      [undefined, 1],
       [8080, 2],
       [9090, 1],
     ]);

@@ -1,12 +1,12 @@
 /** Computes a Service's EndpointSlices from its pods. Pure. */
-import { familiesOf, newControllerRef, serviceNameLabel } from "#api/index.ts";
+import { familiesOf, isControlledBy, newControllerRef, serviceNameLabel } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { familyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 import { hintsFor } from "./hints.ts";
-import { distribute, type Group, groupKey, type SlicePlan } from "./slices.ts";
+import { distribute, endpointId, type Group, groupKey, type SlicePlan } from "./slices.ts";
 import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
@@ -21,6 +21,7 @@ export interface SliceFacts {
   readonly metrics?: readonly MetricsEndpoint[];
   /** The Service's slices that this controller manages. */
   readonly slices: readonly EndpointSlice[];
+  /** Returns undefined if the node does not exist. */
   readonly nodeLabels: (nodeName: string) => Readonly<Record<string, string>> | undefined;
   /** Required for Services that request topology hints. */
   readonly zoneSizes?: ZoneSizes;
@@ -31,14 +32,17 @@ export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProbl
   const { service, slices, zoneSizes } = facts;
   const groups = groupsOf(facts);
   const hintsProblem = wantsTopologyHints(service) ? addTopologyHints(groups.values(), zoneSizes) : undefined;
-  const plan = distribute(groups, slices, {
+  // The slices of an earlier Service with this name are about to be garbage collected.
+  const isOwn = (slice: EndpointSlice) =>
+    service.metadata.deletionTimestamp || slice.metadata.deletionTimestamp || isControlledBy(slice, service);
+  const plan = distribute(groups, slices.filter(isOwn), {
     name: service.metadata.name!,
     namespace: service.metadata.namespace!,
     labels: labelsFor(service),
     families: familiesOf(service),
     ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
   });
-  return { ...plan, hintsProblem };
+  return { ...plan, remove: [...plan.remove, ...slices.filter((slice) => !isOwn(slice))], hintsProblem };
 }
 
 function groupsOf({ service, pods, metrics = [], nodeLabels }: SliceFacts): Map<string, Group> {
@@ -48,15 +52,19 @@ function groupsOf({ service, pods, metrics = [], nodeLabels }: SliceFacts): Map<
   for (const { ip, port, nodeName, targetRef } of metrics) {
     if (!familiesOf(service).includes(familyOf(ip))) continue;
     const conditions = { ready: true, serving: true, terminating: false };
-    groupFor(familyOf(ip), [port]).endpoints.set(targetRef.uid!, { addresses: [ip], conditions, nodeName, targetRef });
+    const endpoint = { addresses: [ip], conditions, nodeName, targetRef };
+    groupFor(familyOf(ip), [port]).endpoints.set(endpointId(endpoint), endpoint);
   }
   for (const pod of [...pods].sort(byName)) {
-    const ports = portsOf(service, pod);
-    if (!ports) continue;
+    // A deleted node's addresses may already belong to another node.
+    const isOrphaned = pod.spec?.nodeName && nodeLabels(pod.spec.nodeName) === undefined;
+    if (isOrphaned && !service.spec?.publishNotReadyAddresses) continue;
+    // A pod without the Service's named ports gets no traffic, but still has a DNS record.
+    const ports = portsOf(service, pod) ?? [];
     for (const addressType of familiesOf(service)) {
       if (!mayBeEndpoint(pod, addressType, { terminating: true })) continue;
       const endpoint = { addresses: [podIpOf(pod, addressType)!], ...endpointOf(service, pod, nodeLabels) };
-      groupFor(addressType, ports).endpoints.set(pod.metadata.uid ?? pod.metadata.name!, endpoint);
+      groupFor(addressType, ports).endpoints.set(endpointId(endpoint), endpoint);
     }
   }
   return groups;

@@ -30,10 +30,13 @@ export interface SliceTemplate {
   /** Each family gets at least one slice, even if it has no endpoints. */
   readonly families: readonly IpFamily[];
   readonly labels: Readonly<Record<string, string>>;
+  /** If unset, slices keep their annotations. */
+  readonly annotations?: Readonly<Record<string, string>>;
   readonly ownerReferences: NonNullable<KubeObject["metadata"]["ownerReferences"]>;
 }
 
-export const endpointId = ({ targetRef, addresses }: Endpoint): string => targetRef?.uid ?? addresses[0] ?? "";
+export const endpointId = ({ targetRef, addresses, hostname }: Endpoint): string =>
+  `${addresses[0]} ${hostname} ${targetRef?.uid}`;
 
 export function groupKey(addressType: string, ports: readonly EndpointPort[]): string {
   return `${addressType} ${portsKey(ports)}`;
@@ -146,13 +149,13 @@ function fillSpareCapacity(
 }
 
 function newSlice(
-  { name, namespace, labels, ownerReferences }: SliceTemplate,
+  { name, namespace, labels, annotations, ownerReferences }: SliceTemplate,
   { addressType, ports, endpoints }: Content,
 ): EndpointSlice {
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
-    metadata: { generateName: `${name}-`, namespace, labels: { ...labels }, ownerReferences },
+    metadata: { generateName: `${name}-`, namespace, labels: { ...labels }, annotations, ownerReferences },
     addressType,
     endpoints: [...endpoints],
     ports: [...ports],
@@ -160,12 +163,12 @@ function newSlice(
 }
 
 function withContent(
-  { labels }: SliceTemplate,
+  { labels, annotations }: SliceTemplate,
   slice: EndpointSlice,
   ports: readonly EndpointPort[],
   endpoints: readonly Endpoint[],
 ): EndpointSlice {
-  const metadata = { ...slice.metadata, labels: { ...labels } };
+  const metadata = { ...slice.metadata, labels: { ...labels }, ...(annotations && { annotations }) };
   return { ...slice, metadata, endpoints: [...endpoints], ports: [...ports] };
 }
 
@@ -173,7 +176,8 @@ function isSameSlice(a: EndpointSlice, b: EndpointSlice): boolean {
   return (
     semanticallyEqual(a.endpoints ?? [], b.endpoints ?? [], "endpoints") &&
     portsKey(a.ports ?? []) === portsKey(b.ports ?? []) &&
-    semanticallyEqual(a.metadata.labels, b.metadata.labels, "labels")
+    semanticallyEqual(a.metadata.labels, b.metadata.labels, "labels") &&
+    semanticallyEqual(a.metadata.annotations ?? {}, b.metadata.annotations ?? {}, "annotations")
   );
 }
 

@@ -9,6 +9,7 @@ import { defineController, watch } from "../controller.ts";
 import { managedByLabel } from "../endpointslice/plan.ts";
 import { writeSlices } from "../endpointslice/write-slices.ts";
 import { isMirrored, mirroredBy, planMirror } from "./plan.ts";
+import { planRemoval } from "../endpointslice/slices.ts";
 
 const resources = resourceReferences;
 const byService = "mirroredFor";
@@ -29,11 +30,10 @@ export const endpointSliceMirroringController = defineController({
     return {
       watches: [watch(services, (service) => [keyOf(service)]), watch(slices, keysForSlice)],
       memories: [written],
+      cleanUp: (key) => writeSlices(client, planRemoval(slices.byIndex(byService, key)), () => undefined),
       async reconcile(endpoints, key) {
         const present = slices.byIndex(byService, key);
-        const plan = isMirrored(endpoints, services.get(key))
-          ? planMirror(endpoints, present)
-          : { create: [], update: [], remove: present };
+        const plan = isMirrored(endpoints, services.get(key)) ? planMirror(endpoints, present) : planRemoval(present);
         try {
           await writeSlices(client, plan, (version) => written.wrote(key, version));
         } catch (error) {

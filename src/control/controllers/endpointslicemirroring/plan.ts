@@ -1,5 +1,5 @@
 /** Computes the EndpointSlices that mirror a user-managed Endpoints object. Pure. */
-import { familyOf } from "#lib/base/index.ts";
+import { canonicalIp, familyOf } from "#lib/base/index.ts";
 import { newControllerRef, serviceNameLabel } from "#api/index.ts";
 import type { EndpointAddress, Endpoints, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
@@ -11,6 +11,10 @@ export const mirroredBy = "endpointslicemirroring-controller.k8s.io";
 const skipLabel = "endpointslice.kubernetes.io/skip-mirror";
 /** Marks an Endpoints object that is used as a legacy leader election lock and must not be mirrored. */
 const leaderAnnotation = "control-plane.alpha.kubernetes.io/leader";
+const unmirroredAnnotations: ReadonlySet<string> = new Set([
+  "endpoints.kubernetes.io/last-change-trigger-time",
+  "kubectl.kubernetes.io/last-applied-configuration",
+]);
 /** Maximum addresses mirrored per subset. The rest are dropped. */
 const addressesMax = 1000;
 
@@ -28,11 +32,10 @@ export function isMirrored(endpoints: Endpoints | undefined, service: Service | 
 }
 
 export function planMirror(endpoints: Endpoints, present: readonly EndpointSlice[]): SlicePlan {
-  const { name = "", namespace = "", labels = {} } = endpoints.metadata;
-  const groups = groupsOf(endpoints);
-  return distribute(groups, present, {
-    // The IP family cannot be inferred without addresses.
-    families: groups.size === 0 ? ["IPv4"] : [],
+  const { name = "", namespace = "", labels = {}, annotations = {} } = endpoints.metadata;
+  return distribute(groupsOf(endpoints), present, {
+    families: [],
+    annotations: Object.fromEntries(Object.entries(annotations).filter(([key]) => !unmirroredAnnotations.has(key))),
     name,
     namespace,
     labels: { ...labels, [serviceNameLabel]: name, [managedByLabel]: mirroredBy },
@@ -72,7 +75,7 @@ function groupsOf({ metadata, subsets = [] }: Endpoints): Map<string, Group> {
 
 function endpointOf({ ip, hostname, nodeName, targetRef }: EndpointAddress, ready: boolean): Endpoint {
   return {
-    addresses: [ip],
+    addresses: [canonicalIp(ip) ?? ip],
     conditions: { ready },
     ...(hostname ? { hostname } : {}),
     ...(nodeName ? { nodeName } : {}),
