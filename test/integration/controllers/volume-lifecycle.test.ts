@@ -82,7 +82,7 @@ describe("the binder", () => {
   });
 
   const named = { spec: { volumeName: "v" } };
-  const taken = 'Normal FailedBinding c: volume "v" already bound to a different claim.';
+  const taken = 'Warning FailedBinding c: volume "v" already bound to a different claim.';
   const none = "Normal FailedBinding c: no persistent volumes available for this claim and no storage class is set";
   test.each<[string, Changes, Changes, string[]]>([
     ["another claim's volume", named, { spec: reservedFor("other") }, [taken]],
@@ -93,7 +93,12 @@ describe("the binder", () => {
       { spec: { capacity: { storage: "1" } } },
       ['Warning VolumeMismatch c: Cannot bind to requested volume "v": requested PV is too small'],
     ],
-    ["a volume of another class", { spec: { storageClassName: "manual" } }, {}, [none]],
+    [
+      "a volume of another class",
+      { spec: { storageClassName: "manual" } },
+      {},
+      ["Warning ProvisioningFailed c: no volume plugin matched name: kubernetes.io/no-provisioner"],
+    ],
     ["a reserved volume that is too small", {}, { spec: { ...reservedFor("c"), capacity: { storage: "1" } } }, [none]],
     ["a reserved block volume", {}, { spec: { ...reservedFor("c"), volumeMode: "Block" } }, [none]],
     ["a reserved read-only volume", {}, { spec: { ...reservedFor("c"), accessModes: ["ReadOnlyMany"] } }, [none]],
@@ -146,6 +151,26 @@ describe("the binder", () => {
     ]);
   });
 
+  test.each([{}, { volumeName: "v" }, { volumeName: "gone" }])(
+    "a claim that was bound and has %j is lost",
+    async (spec) => {
+      await api.add(claims, claimOf("c", { metadata: { annotations: { [bindCompletedAnnotation]: "yes" } }, spec }));
+      await addFree({ spec: reservedFor("other", "other") });
+      await new Stepper(api, claimBinder).settle();
+      expect((await api.get(claims, "c")).status).toEqual({ phase: "Lost" });
+    },
+  );
+
+  test("prefers a matching volume to a new default class, and saves shared volumes for claims that need them", async () => {
+    await api.add(claims, claimOf("c", { spec: { storageClassName: undefined } }));
+    const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
+    await addClass("fast", { metadata: { name: "fast", annotations } });
+    await addFree({ metadata: { name: "shared" }, spec: { accessModes: ["ReadWriteOnce", "ReadWriteMany"] } });
+    await addFree({ spec: { capacity: { storage: "1Gi" } } });
+    await new Stepper(api, claimBinder).settle();
+    expect((await api.get(claims, "c")).spec!.volumeName).toBe("v");
+  });
+
   test("gives a new default class only to claims without a class, and asks its provisioner once", async () => {
     const spec = { storageClassName: undefined };
     await api.add(claims, claimOf("c", { spec }));
@@ -172,15 +197,19 @@ describe("the releaser", () => {
       (await api.client.list(volumes, {})).items.map(({ metadata, status }) => [metadata.name, status!.phase]),
     );
 
-  test("releases a volume only if its claim is gone, was recreated or has another volume", async () => {
+  test("releases a volume only if its claim is gone or was recreated, or if it was provisioned in vain", async () => {
     const { uid } = (await api.add(claims, claimOf("c", { spec: { volumeName: "own" } }))).metadata;
     const unbound = await api.add(claims, claimOf("unbound"));
+    const deleted = { persistentVolumeReclaimPolicy: "Delete" };
+    const metadata = { annotations: { "pv.kubernetes.io/provisioned-by": localVolumeDriver } };
+    await api.add(volumes, volumeOf("provisioned", { metadata, spec: { ...reservedFor("c", uid), ...deleted } }));
     const specs = {
       free: { claimRef: undefined },
       reserved: reservedFor("future"),
       own: reservedFor("c", uid),
       binding: reservedFor("unbound", unbound.metadata.uid),
-      surplus: reservedFor("c", uid),
+      surplus: { ...reservedFor("c", uid), ...deleted },
+      undeletable: { ...reservedFor("gone", "gone"), ...deleted, csi: undefined, nfs: { server: "nas", path: "/" } },
       earlier: reservedFor("unbound", "old"),
     };
     for (const [name, spec] of Object.entries(specs)) await api.add(volumes, volumeOf(name, { spec, status: {} }));
@@ -191,7 +220,9 @@ describe("the releaser", () => {
       reserved: "Available",
       own: "Bound",
       binding: "Bound",
-      surplus: "Released",
+      surplus: "Available",
+      provisioned: "Released",
+      undeletable: "Failed",
       earlier: "Released",
     };
     expect(await phases()).toEqual(expected);

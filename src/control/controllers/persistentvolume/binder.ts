@@ -3,15 +3,10 @@
  * is written first and its `claimRef` is authoritative, so two PVCs never get the same volume.
  */
 import { defaultStorageClassOf, keyOf, semanticallyEqual } from "#api/index.ts";
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  PersistentVolumeClaimStatus,
-  PersistentVolumeStatus,
-} from "#api/types/core.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimStatus } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
-import { ifFound, writeStatus } from "../shared/writes.ts";
+import { ifFound, unlessChanged, writeStatus } from "../shared/writes.ts";
 import {
   bindCompletedAnnotation,
   boundByControllerAnnotation,
@@ -25,6 +20,7 @@ import {
   selectedNodeAnnotation,
   usableCapacityOf,
 } from "./match.ts";
+import { isExternalProvisioner, planVolume, type VolumePlan } from "./release.ts";
 
 const {
   persistentVolumeClaims: claimResource,
@@ -33,8 +29,7 @@ const {
 } = resourceReferences;
 
 const byClaim = "claim";
-/** The provisioner name of classes whose volumes are created manually. */
-const noProvisioner = "kubernetes.io/no-provisioner";
+const byVolumeName = "requestedVolume";
 
 const permissions: readonly PolicyRule[] = [
   {
@@ -55,6 +50,7 @@ export const claimBinder = defineController({
   setUp({ client, informers, recorder }, claims) {
     const volumes = informers.informer(volumeResource);
     const classes = informers.informer(classResource);
+    claims.addIndex(byVolumeName, ({ spec }) => (spec?.volumeName ? [spec.volumeName] : []));
 
     async function bind(claim: PersistentVolumeClaim, volume: PersistentVolume): Promise<void> {
       if (volume.metadata.annotations?.[copyFromAnnotation]) return;
@@ -96,31 +92,40 @@ export const claimBinder = defineController({
       if (!volume) {
         // A volume that the user named may still be created. A previously bound volume has been lost, along with its
         // data.
-        if (claim.status?.phase !== "Bound") return;
-        const message = "Bound claim has lost its PersistentVolume. Data on the volume is lost!";
-        recorder.event(claim, { type: "Warning", reason: "ClaimLost", message });
-        return setStatus(claim, { phase: "Lost" });
+        if (!wasBound(claim)) return;
+        return markLost(claim, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
       }
       if (!volume.spec?.claimRef) {
+        // Upstream trusts the annotation here, with which a tenant could take a volume of any class.
         const mismatch = claim.status?.phase === "Bound" ? undefined : mismatchOf(volume, claim);
         if (mismatch === undefined) return bind(claim, volume);
         const message = `Cannot bind to requested volume "${name}": ${mismatch}`;
-        return recorder.event(claim, { type: "Warning", reason: "VolumeMismatch", message });
+        return warn(claim, "VolumeMismatch", message);
       }
       if (isFor(volume, claim)) return bind(claim, volume);
+      if (wasBound(claim))
+        return markLost(claim, "ClaimMisbound", `volume "${name}" is now bound to a different claim`);
       // Do not reveal the other PVC's name, because it may belong to another tenant.
-      report(claim, "FailedBinding", `volume "${name}" already bound to a different claim.`);
+      warn(claim, "FailedBinding", `volume "${name}" already bound to a different claim.`);
+    }
+
+    async function markLost(claim: PersistentVolumeClaim, reason: string, message: string): Promise<void> {
+      if (claim.status?.phase === "Lost") return;
+      warn(claim, reason, message);
+      const cleared = { accessModes: undefined, capacity: undefined, currentVolumeAttributesClassName: undefined };
+      await setStatus(claim, { phase: "Lost", ...cleared });
     }
 
     async function requestVolume(claim: PersistentVolumeClaim, provisioner: string | undefined): Promise<void> {
-      if (!provisioner && classNameOf(claim) !== "") {
-        const message = `storageclass.storage.k8s.io "${classNameOf(claim)}" not found`;
-        return recorder.event(claim, { type: "Warning", reason: "ProvisioningFailed", message });
-      }
-      if (!provisioner || provisioner === noProvisioner) {
+      const className = classNameOf(claim);
+      if (className === "") {
         const message = "no persistent volumes available for this claim and no storage class is set";
         return report(claim, "FailedBinding", message);
       }
+      if (!provisioner)
+        return warn(claim, "ProvisioningFailed", `storageclass.storage.k8s.io "${className}" not found`);
+      if (!isExternalProvisioner(provisioner))
+        return warn(claim, "ProvisioningFailed", `no volume plugin matched name: ${provisioner}`);
       const requested = Object.fromEntries(provisionerAnnotations.map((name) => [name, provisioner]));
       const annotations = { ...claim.metadata.annotations, ...requested };
       if (!semanticallyEqual(annotations, claim.metadata.annotations, "annotations")) {
@@ -134,6 +139,10 @@ export const claimBinder = defineController({
       recorder.event(claim, { type: "Normal", reason, message });
     }
 
+    function warn(claim: PersistentVolumeClaim, reason: string, message: string): void {
+      recorder.event(claim, { type: "Warning", reason, message });
+    }
+
     async function setStatus(claim: PersistentVolumeClaim, status: PersistentVolumeClaimStatus): Promise<void> {
       await writeStatus(client, claimResource, claim, { ...claim.status, ...status });
     }
@@ -141,16 +150,26 @@ export const claimBinder = defineController({
     /** An unclaimed volume may match any unbound PVC. */
     const keysForVolume = (volume: PersistentVolume): string[] => {
       const reference = volume.spec?.claimRef;
-      return reference ? [`${reference.namespace}/${reference.name}`] : unboundKeys();
+      const requesters = claims.byIndex(byVolumeName, volume.metadata.name!).map(keyOf);
+      return [...requesters, ...(reference ? [`${reference.namespace}/${reference.name}`] : unboundKeys())];
     };
     const unboundKeys = () => [...claims.list()].filter(({ status }) => status?.phase !== "Bound").map(keyOf);
 
     return {
       watches: [watch(volumes, keysForVolume), watch(classes, unboundKeys)],
       async reconcile(claim) {
-        if (claim.metadata.deletionTimestamp) return;
+        if (claim.metadata.deletionTimestamp && !wasBound(claim)) return;
         const name = claim.spec?.volumeName;
         if (name) return updateBound(claim, volumes.get(name));
+        // An empty volume would hide that the data is missing.
+        if (wasBound(claim)) return markLost(claim, "ClaimLost", "the claim was bound, but no longer names its volume");
+        const storageClass = classes.get(classNameOf(claim));
+        const isDelayed = storageClass?.volumeBindingMode === "WaitForFirstConsumer";
+        const isWaiting = isDelayed && !claim.metadata.annotations?.[selectedNodeAnnotation];
+        // Only the scheduler knows which volumes the pod's node can reach. It reserves one, or asks for a new one.
+        const candidates = [...volumes.list()].filter((volume) => !isDelayed || isFor(volume, claim));
+        const volume = findVolume(claim, candidates);
+        if (volume) return bind(claim, volume);
         const hasClass = claim.spec?.storageClassName !== undefined || classNameOf(claim) !== "";
         const fallback = hasClass ? undefined : defaultStorageClassOf([...classes.list()]);
         if (fallback) {
@@ -159,13 +178,6 @@ export const claimBinder = defineController({
           await client.update(claimResource, { ...claim, spec });
           return undefined;
         }
-        const storageClass = classes.get(classNameOf(claim));
-        const isDelayed = storageClass?.volumeBindingMode === "WaitForFirstConsumer";
-        const isWaiting = isDelayed && !claim.metadata.annotations?.[selectedNodeAnnotation];
-        // Only the scheduler knows which volumes the pod's node can reach. It reserves one, or asks for a new one.
-        const candidates = [...volumes.list()].filter((volume) => !isDelayed || isFor(volume, claim));
-        const volume = findVolume(claim, candidates);
-        if (volume) return bind(claim, volume);
         if (!isWaiting) return requestVolume(claim, storageClass?.provisioner);
         report(claim, "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
       },
@@ -173,39 +185,45 @@ export const claimBinder = defineController({
   },
 });
 
+/** The annotation also survives an export and import of the PVC. */
+const wasBound = ({ metadata, status }: PersistentVolumeClaim): boolean =>
+  status?.phase === "Bound" || metadata.annotations?.[bindCompletedAnnotation] !== undefined;
+
 export const volumeReleaser = defineController({
   name: "persistent-volume-releaser",
   identity: claimBinder.name,
   for: volumeResource,
   concurrency: 2,
   permissions,
-  setUp({ client, informers }, volumes) {
+  setUp({ client, informers, recorder }, volumes) {
     const claims = informers.informer(claimResource);
     volumes.addIndex(byClaim, ({ spec }) =>
       spec?.claimRef ? [`${spec.claimRef.namespace}/${spec.claimRef.name}`] : [],
     );
 
-    async function phaseOf({
-      metadata,
-      spec,
-    }: PersistentVolume): Promise<NonNullable<PersistentVolumeStatus["phase"]>> {
-      const { namespace, name = "", uid } = spec?.claimRef ?? {};
-      // A claimRef without a UID reserves the volume for a PVC that may not exist yet.
-      if (!uid) return "Available";
-      // The PVC may have been bound to another volume while this one was being provisioned.
-      const isOwner = (claim: PersistentVolumeClaim | undefined) =>
-        claim?.metadata.uid === uid && (claim.spec?.volumeName || metadata.name) === metadata.name;
-      if (isOwner(claims.get(`${namespace}/${name}`))) return "Bound";
+    async function confirmedPlan(volume: PersistentVolume): Promise<VolumePlan> {
+      const { namespace, name = "" } = volume.spec?.claimRef ?? {};
+      const plan = planVolume(volume, claims.get(`${namespace}/${name}`));
+      if (plan.type === "Available" || plan.type === "Bound") return plan;
       // Confirm with the API server, because a released volume is never rebound and its data may be deleted.
-      return isOwner(await ifFound(client.get(claimResource, { name, namespace }))) ? "Bound" : "Released";
+      return planVolume(volume, await ifFound(client.get(claimResource, { name, namespace })));
     }
 
     return {
       watches: [watch(claims, (claim) => volumes.byIndex(byClaim, keyOf(claim)).map(keyOf))],
       async reconcile(volume) {
         // Update the phase of terminating volumes too, because their finalizers depend on it.
-        const phase = await phaseOf(volume);
-        await writeStatus(client, volumeResource, volume, { ...volume.status, phase });
+        const plan = await confirmedPlan(volume);
+        if (plan.type === "unbind") return void (await unlessChanged(client.update(volumeResource, plan.volume)));
+        const phase = volume.status?.phase;
+        if (plan.type === phase || (plan.type === "Released" && phase === "Failed")) return;
+        const failure = plan.type === "Failed" ? plan : undefined;
+        if (failure) recorder.event(volume, { ...failure, type: "Warning" });
+        await writeStatus(client, volumeResource, volume, {
+          ...volume.status,
+          phase: plan.type,
+          message: failure?.message,
+        });
       },
     };
   },

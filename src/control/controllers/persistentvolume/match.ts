@@ -40,7 +40,7 @@ export function isFor(volume: PersistentVolume, { metadata }: PersistentVolumeCl
   return !reference?.uid || reference.uid === metadata.uid;
 }
 
-/** Returns the smallest free volume that is large enough. A volume that is reserved for the claim has precedence. */
+/** Prefers a volume that is reserved for the claim, then one with the fewest access modes, and then the smallest. */
 export function findVolume(
   claim: PersistentVolumeClaim,
   volumes: Iterable<PersistentVolume>,
@@ -51,7 +51,7 @@ export function findVolume(
     // A reservation overrides the class and the selector, and nothing else.
     if (isFor(volume, claim) && incompatibilityOf(volume, claim) === undefined) return volume;
     if (volume.spec?.claimRef || !accepts(volume, claim)) continue;
-    if (!best || compareSizes(volume, best) < 0) best = volume;
+    if (!best || (modeCount(volume) - modeCount(best) || compareSizes(volume, best)) < 0) best = volume;
   }
   return best;
 }
@@ -79,6 +79,8 @@ function incompatibilityOf(volume: PersistentVolume, claim: PersistentVolumeClai
   if ((volume.spec?.volumeMode ?? "Filesystem") !== volumeMode) return "incompatible volumeMode";
   return accessModes.every((mode) => volume.spec?.accessModes?.includes(mode)) ? undefined : "incompatible accessMode";
 }
+
+const modeCount = ({ spec }: PersistentVolume): number => new Set(spec?.accessModes).size;
 
 const sizeOf = ({ spec }: PersistentVolume) => tryParseQuantity(spec?.capacity?.["storage"] ?? "0") ?? zeroQuantity;
 
