@@ -243,7 +243,7 @@ describe("the releaser", () => {
 });
 
 describe("protection", () => {
-  test("keeps a deleted claim only while a scheduled, unfinished pod uses it", async () => {
+  test("keeps a deleted claim only while a scheduled pod uses it", async () => {
     await api.add(claims, claimOf("live"));
     const users = {
       running: {},
@@ -256,8 +256,9 @@ describe("protection", () => {
       await api.add(pods, podOf(name, [name], changes));
     }
     const controller = new Stepper(api, claimProtection);
-    expect(await controller.settle()).toHaveLength(3);
-    expect(await api.names(claims)).toEqual(["live", "running (terminating)"]);
+    expect(await controller.settle()).toHaveLength(2);
+    expect(await api.names(claims)).toEqual(["finished (terminating)", "live", "running (terminating)"]);
+    await api.remove(pods, "finished");
     await api.remove(pods, "running");
     await controller.settle();
     expect(await api.names(claims)).toEqual(["live"]);
@@ -328,7 +329,7 @@ describe("an ephemeral volume", () => {
     await controller.reconcileStale("default/db");
     expect(await api.get(claims, "db-tmp")).toMatchObject(claim);
     expect(controller.events).toEqual([
-      'Warning EphemeralVolume db: PVC "db-tmp" was not created for pod "db" (pod is not owner)',
+      'Warning FailedBinding db: PVC "db-tmp" was not created for pod "db" (pod is not owner)',
     ]);
   });
 });
@@ -484,4 +485,23 @@ describe("a local volume", () => {
     kubelet.status = 200;
     expect(await controller.reconcile("copy")).toBeUndefined();
   });
+});
+
+test("protection returns after an update has dropped the finalizer", async () => {
+  await api.add(claims, claimOf("c"));
+  await api.add(volumes, volumeOf("c"));
+  await api.patch(claims, "c", { metadata: { finalizers: null } });
+  await api.patch(volumes, "c", { metadata: { finalizers: null } });
+  expect(await new Stepper(api, claimProtection).settle()).toEqual(["PATCH persistentvolumeclaims/c"]);
+  expect(await new Stepper(api, volumeProtection).settle()).toEqual(["PATCH persistentvolumes/c"]);
+});
+
+test("a recreated pod gets its ephemeral claim once the old one is gone", async () => {
+  await api.add(claims, claimOf("db-0-scratch"));
+  const ephemeral = { volumeClaimTemplate: { spec: claimOf("").spec } };
+  await api.add(pods, podOf("db-0", [], { spec: { volumes: [{ name: "scratch", ephemeral }] } }));
+  const controller = new Stepper(api, ephemeralClaims);
+  expect(await controller.settle()).toEqual([]);
+  await api.remove(claims, "db-0-scratch");
+  expect(await controller.settle()).toEqual(["POST persistentvolumeclaims"]);
 });

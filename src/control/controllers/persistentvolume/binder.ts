@@ -214,7 +214,10 @@ export const volumeReleaser = defineController({
       async reconcile(volume) {
         // Update the phase of terminating volumes too, because their finalizers depend on it.
         const plan = await confirmedPlan(volume);
-        if (plan.type === "unbind") return void (await unlessChanged(client.update(volumeResource, plan.volume)));
+        if (plan.type === "unbind") {
+          await unlessChanged(client.update(volumeResource, plan.volume));
+          return;
+        }
         const phase = volume.status?.phase;
         if (plan.type === phase || (plan.type === "Released" && phase === "Failed")) return;
         const failure = plan.type === "Failed" ? plan : undefined;

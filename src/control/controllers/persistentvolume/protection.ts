@@ -1,13 +1,14 @@
 /**
  * Protects PVCs and volumes from deletion while they are in use. Admission adds a finalizer to each, and these
- * controllers remove it once the object is no longer used.
+ * controllers restore it if an update drops it, and remove it once the object is no longer used.
  */
-import { keyOf, type KubeObject } from "#api/index.ts";
+import { isControlledBy, keyOf, type KubeObject } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
-import { removeFinalizer } from "../shared/writes.ts";
+import { addFinalizer, removeFinalizer } from "../shared/writes.ts";
 
 const {
   persistentVolumeClaims: claimResource,
@@ -35,10 +36,15 @@ export const claimProtection = defineController({
     return {
       watches: [watch(pods, claimKeysOf)],
       async reconcile(claim, key) {
+        if (!claim.metadata.deletionTimestamp) {
+          await addFinalizer(client, claimResource, claim, claimFinalizer);
+          return;
+        }
+        const isUsing = (pod: Pod) => holdsClaim(pod, claim);
         if (!isDeletionBlocked(claim, claimFinalizer) || pods.byIndex(byClaim, key).some(isUsing)) return;
         // The informer may not have seen a newly created pod yet.
         const { items } = await client.list(podResource, { namespace: claim.metadata.namespace! });
-        if (items.some((pod) => isUsing(pod) && claimKeysOf(pod).includes(key))) return;
+        if (items.some(isUsing)) return;
         await removeFinalizer(client, claimResource, claim, claimFinalizer);
       },
     };
@@ -52,6 +58,10 @@ export const volumeProtection = defineController({
   permissions: [{ apiGroups: [""], resources: ["persistentvolumes"], verbs: ["get", "list", "patch", "watch"] }],
   setUp: ({ client }) => ({
     async reconcile(volume) {
+      if (!volume.metadata.deletionTimestamp) {
+        await addFinalizer(client, volumeResource, volume, volumeFinalizer);
+        return;
+      }
       if (!isDeletionBlocked(volume, volumeFinalizer) || volume.status?.phase === "Bound") return;
       await removeFinalizer(client, volumeResource, volume, volumeFinalizer);
     },
@@ -71,6 +81,10 @@ export const attributesClassProtection = defineController({
     return {
       watches: [watch(claims, classesOfClaim), watch(volumes, classesOfVolume)],
       async reconcile(object, name) {
+        if (!object.metadata.deletionTimestamp) {
+          await addFinalizer(client, classResource, object, classFinalizer);
+          return;
+        }
         const isUsed = [claims, volumes].some((each) => each.byIndex(byAttributesClass, name).length > 0);
         if (!isDeletionBlocked(object, classFinalizer) || isUsed) return;
         await removeFinalizer(client, classResource, object, classFinalizer);
@@ -92,8 +106,14 @@ const classesOfClaim = ({ spec, status }: PersistentVolumeClaim): readonly strin
 const isDeletionBlocked = ({ metadata }: KubeObject, finalizer: string): boolean =>
   metadata.deletionTimestamp !== undefined && (metadata.finalizers?.includes(finalizer) ?? false);
 
-/** An unscheduled pod is waiting for its PVC, not using it. */
-const isUsing = (pod: Pod): boolean => Boolean(pod.spec?.nodeName) && !isPodTerminal(pod);
+/** An unscheduled pod is waiting for its PVC, not using it. A finished pod holds its PVCs until it is deleted. */
+function holdsClaim(pod: Pod, claim: PersistentVolumeClaim): boolean {
+  const { nodeName, volumes = [] } = pod.spec ?? {};
+  if (!nodeName || !claimKeysOf(pod).includes(keyOf(claim))) return false;
+  if (volumes.some((each) => each.persistentVolumeClaim?.claimName === claim.metadata.name)) return true;
+  // In a foreground deletion, the stopped pod waits for its ephemeral PVC.
+  return isControlledBy(claim, pod) && pod.metadata.deletionGracePeriodSeconds !== 0;
+}
 
 /** Creates the claims for `volumes[].ephemeral`, which are deleted with their pod. */
 export const ephemeralClaims = defineController({
@@ -107,25 +127,31 @@ export const ephemeralClaims = defineController({
     { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["create", "get", "list", "watch"] },
     eventPermission,
   ],
-  setUp({ client, informers, recorder }) {
+  setUp({ client, informers, recorder }, pods) {
     const claims = informers.informer(claimResource);
+    pods.addIndex(byClaim, claimKeysOf);
+    const warn = (pod: Pod, message: string) =>
+      recorder.event(pod, { type: "Warning", reason: "FailedBinding", message });
 
     /** Creates the PVC, or returns the existing PVC with that name. */
-    async function create(claim: PersistentVolumeClaim): Promise<PersistentVolumeClaim> {
-      const { name, namespace } = claim.metadata;
-      return (
-        (await ifAbsent(client.create(claimResource, claim))) ?? client.get(claimResource, { name: name!, namespace })
-      );
+    async function create(pod: Pod, claim: PersistentVolumeClaim): Promise<PersistentVolumeClaim> {
+      const { name = "", namespace } = claim.metadata;
+      const created = await ifAbsent(client.create(claimResource, claim)).catch((error: unknown) => {
+        warn(pod, `failed to create PVC "${name}": ${errorMessage(error)}`);
+        throw error;
+      });
+      return created ?? client.get(claimResource, { name, namespace });
     }
 
     return {
+      // A recreated pod waits for the deletion of its predecessor's PVC.
+      watches: [watch(claims, (claim) => pods.byIndex(byClaim, keyOf(claim)).map(keyOf))],
       async reconcile(pod) {
         if (pod.metadata.deletionTimestamp || isPodTerminal(pod)) return;
         for (const wanted of ephemeralClaimsOf(pod)) {
-          const claim = claims.get(keyOf(wanted)) ?? (await create(wanted));
-          if (claim.metadata.ownerReferences?.some(({ uid }) => uid === pod.metadata.uid)) continue;
-          const message = `PVC ${JSON.stringify(claim.metadata.name)} was not created for pod ${JSON.stringify(pod.metadata.name)} (pod is not owner)`;
-          recorder.event(pod, { type: "Warning", reason: "EphemeralVolume", message });
+          const claim = claims.get(keyOf(wanted)) ?? (await create(pod, wanted));
+          if (isControlledBy(claim, pod)) continue;
+          warn(pod, `PVC "${claim.metadata.name}" was not created for pod "${pod.metadata.name}" (pod is not owner)`);
         }
       },
     };

@@ -2,7 +2,7 @@
  * Maintains the `Unused` condition of PVCs, whose transition time helps administrators find forgotten volumes
  * (KEP-5541).
  */
-import { findCondition, formatTime, setCondition } from "#api/index.ts";
+import { formatTime, setCondition } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
@@ -34,10 +34,8 @@ export const unusedClaims = defineController({
     return {
       watches: [watch(pods, claimKeysOf)],
       async reconcile(claim, key) {
+        if (claim.metadata.deletionTimestamp || claim.status?.phase !== "Bound") return;
         const isUsed = !pods.byIndex(byClaim, key).every(isPodTerminal);
-        const wasUnused = findCondition(claim.status?.conditions, "Unused")?.status === "True";
-        // A claim that has always been in use needs no condition.
-        if (claim.metadata.deletionTimestamp || isUsed !== wasUnused) return;
         const conditions = setCondition(
           claim.status?.conditions,
           isUsed ? used : unused,
