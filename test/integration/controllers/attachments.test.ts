@@ -6,6 +6,7 @@ import type { PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import { driverName, playAttacher } from "../../support/csi-driver.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";
+import { readiness } from "./storage-objects.ts";
 
 const {
   events,
@@ -105,7 +106,7 @@ test("the successor of a pod with a ReadWriteOnce claim goes to another node onl
   await cluster.until(() => podNamed("successor")?.spec?.nodeName);
 });
 
-test("a shared volume is attached to all its nodes, and detached from a node that is deleted", async () => {
+test("a shared volume is attached to all its nodes, and detached from a dead node that is deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const attached = attachedNodes(cluster);
@@ -117,6 +118,7 @@ test("a shared volume is attached to all its nodes, and detached from a node tha
   }
   await attached.become("n1", "n2");
   await client.delete(pods, { namespace: "default", name: "n1" }, { gracePeriodSeconds: 0 });
+  await client.patch(nodes, { name: "n1" }, readiness(false), status);
   await client.delete(nodes, { name: "n1" });
   await attached.become("n2");
 });

@@ -13,7 +13,7 @@ import {
   uniqueVolumeName,
 } from "#api/index.ts";
 import { createOwnWrites, type InformerSet, resourceReferences } from "#api/client/index.ts";
-import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { VolumeAttachment } from "#api/types/storage.v1.ts";
 import {
   catchUpMs,
@@ -66,7 +66,9 @@ export const attachedVolumesController: ControllerDescriptor = {
       async reconcile(name) {
         const node = nodes.get(name);
         if (!node) return;
-        const attached = attachments.byIndex(byNode, name).filter(({ status }) => status?.attached);
+        const attached = attachments
+          .byIndex(byNode, name)
+          .filter(({ metadata, status }) => status?.attached && !metadata.deletionTimestamp);
         const names = attached.flatMap(namesOf).toSorted();
         const volumesAttached = names.map((each) => ({ name: each, devicePath: "" }));
         if (semanticallyEqual(volumesAttached, node.status?.volumesAttached ?? [])) return;
@@ -123,6 +125,8 @@ class AttachDetach implements ControllerParts {
   readonly #objects: ReturnType<typeof informersOf>;
   readonly #writes;
   readonly #memories = new Map<string, VolumeMemory>();
+  /** Deleted Nodes that still have attachments. */
+  readonly #deletedNodes = new Map<string, Node>();
 
   constructor(context: ControllerContext) {
     this.#context = context;
@@ -139,7 +143,10 @@ class AttachDetach implements ControllerParts {
       watch(drivers, ({ metadata }) =>
         [...volumes.list()].filter(({ spec }) => spec?.csi?.driver === metadata.name).flatMap(uniqueNamesOf),
       ),
-      watchChanges(nodes, ({ object }, enqueue) => {
+      watchChanges(nodes, ({ type, object }, enqueue) => {
+        if (type === "deleted") this.#deletedNodes.set(object.metadata.name!, object);
+        for (const name of this.#deletedNodes.keys())
+          if (attachments.byIndex(byNode, name).length === 0) this.#deletedNodes.delete(name);
         for (const key of attachments.byIndex(byNode, object.metadata.name!).flatMap(namesOf)) enqueue(key);
       }),
     ];
@@ -173,6 +180,7 @@ class AttachDetach implements ControllerParts {
     for (const [node, sinceMs] of unwantedSince) {
       await this.#detach(present.get(node)!, {
         volume: key,
+        deletedNode: this.#deletedNodes.get(node),
         unwantedForMs: nowMs - sinceMs,
         isFenced: fenced.has(node),
       });

@@ -31,3 +31,12 @@ test.each([
   const node = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
   expect(mayDetach({ node, volume: "v", unwantedForMs, isFenced: true })).toBe(may);
 });
+
+test.each([
+  { ready: "Unknown", unwantedForMs: 0, may: true },
+  { ready: "True", unwantedForMs: 0, may: false },
+  { ready: "True", unwantedForMs: unmountTimeoutMs, may: true },
+])("a volume that a deleted node had mounted: %j", ({ ready, unwantedForMs, may }) => {
+  const deletedNode = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
+  expect(mayDetach({ node: undefined, deletedNode, volume: "v", unwantedForMs })).toBe(may);
+});

@@ -1,5 +1,5 @@
 /** Decides which nodes a volume is attached to and detached from. Pure. */
-import { findCondition } from "#api/index.ts";
+import { findCondition, isConditionTrue } from "#api/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { isOutOfService } from "../pod-gc/plan.ts";
 import { isPodTerminal } from "../shared/pods.ts";
@@ -53,6 +53,8 @@ export function needsVolumes(pod: Pod): boolean {
 export interface DetachFacts {
   /** Undefined if the Node has been deleted. */
   readonly node: Node | undefined;
+  /** The last state of a deleted Node, whose machine may still be writing to the volume. */
+  readonly deletedNode?: Node | undefined;
   /** The volume's name in `volumesInUse`. */
   readonly volume: string;
   /** Time since the last pod on the node stopped needing the volume. */
@@ -62,9 +64,11 @@ export interface DetachFacts {
 }
 
 /** Detaching a mounted volume can corrupt its file system, so a volume is never force-detached from a healthy node. */
-export function mayDetach({ node, volume, unwantedForMs, isFenced }: DetachFacts): boolean {
-  if (!node?.status?.volumesInUse?.includes(volume) || isOutOfService(node)) return true;
-  const ready = findCondition(node.status.conditions, "Ready")?.status;
+export function mayDetach({ node, deletedNode, volume, unwantedForMs, isFenced }: DetachFacts): boolean {
+  // Whoever deletes a Node that is not ready declares its machine dead.
+  const lastKnown = node ?? (isConditionTrue(deletedNode?.status?.conditions, "Ready") ? deletedNode : undefined);
+  if (!lastKnown?.status?.volumesInUse?.includes(volume) || isOutOfService(lastKnown)) return true;
+  const ready = node ? findCondition(node.status?.conditions, "Ready")?.status : "Unknown";
   // Use the short timeout only if the node has stopped reporting its status. A node that still reports is in contact
   // with the servers, so it does not stop its fenced pods, and it confirms the unmount itself.
   const timeoutMs = isFenced && ready === "Unknown" ? fencedUnmountMs : unmountTimeoutMs;
