@@ -2,7 +2,7 @@
  * Deletes pods that use a device with a NoExecute taint, if the pod's ResourceClaim does not tolerate the taint or its
  * toleration has expired.
  */
-import { keyOf, selectsDevice } from "#api/index.ts";
+import { hasResourceClaims, keyOf, resourceClaimKeys, selectsDevice } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type {
   DeviceRequestAllocationResult,
@@ -13,7 +13,7 @@ import type {
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { compareNumbers } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { evictionTimeMs } from "../node/taints.ts";
+import { deviceEvictionTimeMs } from "../node/taints.ts";
 import { evictPod } from "../shared/disruption.ts";
 import { isPodActive } from "../shared/pods.ts";
 
@@ -70,6 +70,7 @@ export const deviceTaintController = defineController({
 
     return {
       watches: [
+        watch(pods, (pod) => (hasResourceClaims(pod) ? resourceClaimKeys(pod) : [])),
         watch(slices, (slice) => (isTainted(slice) ? claims.byIndex(byPool, poolOfSlice(slice)).map(keyOf) : [])),
         watch(rules, (rule) =>
           [...claims.list()].filter((claim) => devicesOf(claim).some((each) => selectsDevice(rule, each))).map(keyOf),
@@ -78,7 +79,7 @@ export const deviceTaintController = defineController({
       memories: [evicted],
       async reconcile(claim, key) {
         const nowMs = world.clock.now();
-        const times = devicesOf(claim).map((each) => evictionTimeMs(each.tolerations, taintsOf(each), nowMs));
+        const times = devicesOf(claim).map((each) => deviceEvictionTimeMs(each.tolerations, taintsOf(each), nowMs));
         const atMs = Math.min(...times.filter((each) => each !== undefined));
         if (atMs === Number.POSITIVE_INFINITY) return undefined;
         if (atMs > nowMs) return { requeueAfterMs: atMs - nowMs };

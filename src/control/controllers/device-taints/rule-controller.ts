@@ -7,7 +7,7 @@ import { findCondition, formatTime, keyOf, selectsDevice, setCondition } from "#
 import type { Condition } from "#api/types/meta.v1.ts";
 import type { DeviceTaintRule, ResourceClaim } from "#api/types/resource.v1.ts";
 import { defineController, watch } from "../controller.ts";
-import { evictionTimeMs } from "../node/taints.ts";
+import { deviceEvictionTimeMs } from "../node/taints.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { devicesOf } from "./controller.ts";
 
@@ -46,7 +46,7 @@ function podsToEvict(rule: DeviceTaintRule, claims: readonly ResourceClaim[]): n
   const taints = [{ ...rule.spec.taint!, effect: "NoExecute" as const }];
   const affected = claims.filter((claim) =>
     devicesOf(claim).some(
-      (device) => selectsDevice(rule, device) && evictionTimeMs(device.tolerations, taints, 0) !== undefined,
+      (device) => selectsDevice(rule, device) && deviceEvictionTimeMs(device.tolerations, taints, 0) !== undefined,
     ),
   );
   return new Set(affected.flatMap(({ status }) => status?.reservedFor ?? []).map(({ uid }) => uid)).size;

@@ -6,7 +6,7 @@ import { evictPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodActive } from "../shared/pods.ts";
 import { taintsThatEvict } from "./fence.ts";
 import { followClaimAffinities, withEffectiveTolerations } from "./pinned-pods.ts";
-import { evictionTimeMs, taintsInForce } from "./taints.ts";
+import { evictionTimeMs, taintsInForce, taintsSinceArrival } from "./taints.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
 
@@ -23,14 +23,15 @@ export const taintEvictionController = defineController({
     const pods = indexPods(informers.informer(podResource));
     /** Evictions that the informer may not reflect yet, by node. */
     const evicted = createOwnWrites(pods);
-    /** Maintained incrementally, because it is consulted on every pod change. */
-    const tainted = new Set<string>();
+    /** The nodes with NoExecute taints, and when each taint key was first seen there. Every pod change consults this. */
+    const tainted = new Map<string, ReadonlyMap<string, number>>();
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
-      const isTainted = type !== "deleted" && spec?.taints?.some(({ effect }) => effect === "NoExecute");
-      if (isTainted) tainted.add(metadata.name!);
-      else tainted.delete(metadata.name!);
+      const name = metadata.name!;
+      const taints = type === "deleted" ? [] : (spec?.taints ?? []).filter(({ effect }) => effect === "NoExecute");
+      if (taints.length === 0) tainted.delete(name);
+      else tainted.set(name, new Map(taints.map(({ key }) => [key, tainted.get(name)?.get(key) ?? world.clock.now()])));
     });
-    const { affinityOfClaim, watches } = followClaimAffinities(informers, () => [...tainted]);
+    const { affinityOfClaim, watches } = followClaimAffinities(informers, () => [...tainted.keys()]);
 
     async function evict(pod: Pod): Promise<void> {
       const { name, namespace } = pod.metadata;
@@ -51,14 +52,16 @@ export const taintEvictionController = defineController({
       ],
       memories: [evicted],
       async reconcile(node, nodeName) {
-        if (!tainted.has(nodeName)) return undefined;
+        const firstSeen = tainted.get(nodeName);
+        if (!firstSeen) return undefined;
         const nowMs = world.clock.now();
         const evictions = pods
           .byIndex(byNodeName, nodeName)
           .filter(isPodActive)
           .flatMap((pod) => {
             const { spec } = withEffectiveTolerations(pod, node, affinityOfClaim);
-            const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taintsInForce(node)), nowMs);
+            const taints = taintsSinceArrival(pod, taintsInForce(node), ({ key }) => firstSeen.get(key) ?? nowMs);
+            const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taints), nowMs);
             return atMs === undefined ? [] : [{ pod, atMs }];
           });
         const due = evictions.filter(({ atMs }) => atMs <= nowMs);

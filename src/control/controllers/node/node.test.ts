@@ -108,7 +108,7 @@ describe("evictionTimeMs", () => {
         { ...exists, tolerationSeconds: 9 },
         { ...exists, tolerationSeconds: 3 },
       ]),
-    ).toBe(startMs + 3000);
+    ).toBe(startMs + 9000);
     expect(timeFor([], [{ ...taint, effect: "NoSchedule" }])).toBeUndefined();
     expect(timeFor([{ ...exists, tolerationSeconds: 5 }], [taint, { key: "other", effect: "NoExecute" }])).toBe(
       startMs + 1000,

@@ -9,7 +9,7 @@ import {
   unreachableTaint,
 } from "#api/index.ts";
 import { hasUnwritableDisk, keepsPods } from "#api/kubun/index.ts";
-import type { Node, Taint, Toleration } from "#api/types/core.v1.ts";
+import type { Node, Pod, Taint, Toleration } from "#api/types/core.v1.ts";
 import type { DeviceTaint, DeviceToleration } from "#api/types/resource.v1.ts";
 import { isFromFuture } from "#lib/base/index.ts";
 
@@ -60,7 +60,10 @@ export function plannedTaints(node: Node, { isDeclaredLost, nowMs }: TaintRules)
     ...(node.spec?.unschedulable ? [{ key: unschedulableTaint, effect: "NoSchedule" }] : []),
   ] as Taint[];
   const present = node.spec?.taints ?? [];
-  const isManaged = (taint: Taint) => managedTaints.has(taint.key) && taint.effect !== "PreferNoSchedule";
+  const isManaged = (taint: Taint) =>
+    taint.effect === "NoSchedule"
+      ? managedTaints.has(taint.key)
+      : taint.effect === "NoExecute" && isReadinessTaint(taint);
   const kept = present.filter((each) => !isManaged(each) || wanted.some((other) => isSameTaint(each, other)));
   // Reset a `timeAdded` in the future, which would delay evictions until then.
   const isAhead = (taint: Taint) => isManaged(taint) && isFromFuture(parseTime(taint.timeAdded) ?? 0, nowMs);
@@ -81,30 +84,60 @@ export const absenceTaints: ReadonlySet<string> = new Set([notReadyTaint, unreac
 export function taintsInForce(node: Node): readonly Taint[] {
   const taints = node.spec?.taints ?? [];
   if (keepsPods(node)) return taints.filter(({ key }) => !absenceTaints.has(key));
-  return taints.filter(
-    ({ key }) => (key !== notReadyTaint && key !== unreachableTaint) || key === readinessTaint(node),
-  );
+  return taints.filter((taint) => !isReadinessTaint(taint) || taint.key === readinessTaint(node));
 }
+
+const isReadinessTaint = ({ key }: Taint): boolean => key === notReadyTaint || key === unreachableTaint;
 
 function isSameTaint(a: Taint, b: Taint): boolean {
   return a.key === b.key && a.effect === b.effect;
 }
 
-/** Returns the time at which the taints evict the pod, possibly in the past, or undefined if they never do. */
-export function evictionTimeMs(
-  tolerations: readonly (Toleration | DeviceToleration)[] = [],
-  taints: readonly (Taint | DeviceTaint)[],
+/**
+ * Returns the time at which a node's taints evict a pod, possibly in the past, or undefined if they never do. Only the
+ * first toleration of each taint counts.
+ */
+export const evictionTimeMs = (tolerations: readonly Toleration[] = [], taints: readonly Taint[], nowMs: number) =>
+  earliestExpiryMs(taints, (taint) => tolerations.filter((each) => tolerates(each, taint)).slice(0, 1), nowMs);
+
+/** Like `evictionTimeMs`, but all tolerations count. One without a time limit overrides the others. */
+export const deviceEvictionTimeMs = (
+  tolerations: readonly DeviceToleration[] = [],
+  taints: readonly DeviceTaint[],
+  nowMs: number,
+) => earliestExpiryMs(taints, (taint) => tolerations.filter((each) => tolerates(each, taint)), nowMs);
+
+function earliestExpiryMs<T extends Taint | DeviceTaint>(
+  taints: readonly T[],
+  tolerationsOf: (taint: T) => readonly (Toleration | DeviceToleration)[],
   nowMs: number,
 ): number | undefined {
-  const noExecute = taints.filter((each) => each.effect === "NoExecute");
-  if (noExecute.length === 0) return undefined;
-  const times = noExecute.map((taint) => {
-    const used = tolerations.filter((each) => tolerates(each, taint));
-    if (used.length === 0) return nowMs;
-    const seconds = used.map((each) => each.tolerationSeconds).filter((each) => each !== undefined && each !== null);
-    if (seconds.length === 0) return Number.POSITIVE_INFINITY;
-    return (parseTime(taint.timeAdded) ?? nowMs) + Math.max(0, Math.min(...seconds.map(Number))) * 1000;
+  const times = taints
+    .filter(({ effect }) => effect === "NoExecute")
+    .flatMap((taint) => {
+      const seconds = tolerationsOf(taint).map(({ tolerationSeconds }) => Number(tolerationSeconds ?? Infinity));
+      if (seconds.length === 0) return nowMs;
+      if (seconds.includes(Infinity)) return [];
+      return (parseTime(taint.timeAdded) ?? nowMs) + Math.max(0, Math.min(...seconds)) * 1000;
+    });
+  return times.length === 0 ? undefined : Math.min(...times);
+}
+
+/**
+ * Sets `timeAdded` to when each taint began to affect the pod, which may have arrived later.
+ *
+ * @param firstSeen the time for taints that have none, such as those from `kubectl taint`
+ */
+export function taintsSinceArrival(
+  { metadata, status }: Pod,
+  taints: readonly Taint[],
+  firstSeen: (taint: Taint) => number,
+): readonly Taint[] {
+  const arrival = findCondition(status?.conditions, "PodScheduled")?.lastTransitionTime ?? metadata.creationTimestamp;
+  return taints.map((taint) => {
+    // Failover must not depend on a time that the lost node may have written.
+    if (isReadinessTaint(taint) && taint.timeAdded) return taint;
+    const sinceMs = Math.max(parseTime(taint.timeAdded) ?? firstSeen(taint), parseTime(arrival) ?? 0);
+    return { ...taint, timeAdded: formatTime(sinceMs) };
   });
-  const soonest = Math.min(...times);
-  return Number.isFinite(soonest) ? soonest : undefined;
 }
