@@ -42,6 +42,7 @@ export {
 export { unusedClaims } from "./persistentvolume/unused.ts";
 export { podGarbageCollector } from "./pod-gc/controller.ts";
 export { disruptionController } from "./poddisruptionbudget/controller.ts";
+export { staleDisruptionController } from "./poddisruptionbudget/stale-conditions.ts";
 export { replicaSetController, replicationController } from "./replicaset/controller.ts";
 export { rolloutGuard } from "./rollout-guard/controller.ts";
 export { rootCaPublisher } from "./root-ca/controller.ts";

@@ -1,8 +1,10 @@
-/** Evictions by taints that users add. */
+/** Evictions by taints that users add, and evictions that were interrupted. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { taintEvictionController } from "#control/controllers/node/eviction-controller.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
+import { staleDisruptionController } from "#control/controllers/poddisruptionbudget/stale-conditions.ts";
+import { formatTime } from "#api/index.ts";
+import { SharedApi, startMs, Stepper } from "./stepper.ts";
 import { nodeOf, podOf } from "./storage-objects.ts";
 
 const { nodes, pods } = resourceReferences;
@@ -21,4 +23,16 @@ test.each([
   await controller.world.advance(60_000);
   await controller.reconcile("m1");
   expect(await api.names(pods)).toEqual(["web (terminating)"]);
+});
+
+test("the DisruptionTarget condition of a pod that was not deleted is cleared after two minutes", async () => {
+  const condition = { type: "DisruptionTarget", status: "True", lastTransitionTime: formatTime(startMs) };
+  for (const [name, reason] of Object.entries({ spared: "DeletionByTaintManager", stopping: "TerminationByKubelet" }))
+    await api.add(pods, podOf(name, [], { status: { conditions: [{ ...condition, reason }] } }));
+  const controller = new Stepper(api, staleDisruptionController);
+  expect(await controller.sync()).toEqual(["default/spared"]);
+  expect(await controller.reconcile("default/spared")).toEqual({ requeueAfterMs: 120_000 });
+  await controller.world.advance(120_000);
+  await controller.reconcile("default/spared");
+  expect((await api.get(pods, "spared")).status!.conditions).toMatchObject([{ status: "False" }]);
 });

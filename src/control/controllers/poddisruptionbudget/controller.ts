@@ -34,6 +34,8 @@ export const disruptionController = defineController({
 
     async function plan(budget: PodDisruptionBudget, selected: readonly Pod[]): Promise<BudgetPlan> {
       const facts = { budget, pods: selected, nowMs: world.clock.now() };
+      if (selected.length === 0)
+        recorder.event(budget, { type: "Normal", reason: "NoPods", message: "No matching pods found" });
       if (!needsScale(budget)) return planBudget({ ...facts, wanted: 0 });
       const warn = (reason: string, message: string) => recorder.event(budget, { type: "Warning", reason, message });
       if (selected.some((pod) => !controllerOf(pod))) {
