@@ -167,7 +167,9 @@ class Scaler {
       await target.rescale(replicas);
     } catch (error) {
       const why = `${message}; error: ${(error as Error).message}`;
-      return { reported: [this.#warn(autoscaler, "AbleToScale", "FailedUpdateScale", why)] };
+      recorder.event(autoscaler, { type: "Warning", reason: "FailedRescale", message: why });
+      const failed: HpaCondition = ["AbleToScale", false, "FailedUpdateScale", why];
+      return { reported: [failed], desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 };
     }
     this.#histories.set(key, remember(this.#step(key, autoscaler, from), { change: replicas - from }));
     recorder.event(autoscaler, { type: "Normal", reason: "SuccessfulRescale", message });
