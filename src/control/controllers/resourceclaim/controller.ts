@@ -28,6 +28,7 @@ const {
 } = resourceReferences;
 
 const byTemplate = "resourceClaimTemplate";
+const byResourceClaim = "usedResourceClaim";
 
 const permissions: readonly PolicyRule[] = [
   { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "watch"] },
@@ -59,6 +60,7 @@ export const resourceClaimController = defineController({
     const templates = informers.informer(templateResource);
     claims.addIndex(byControllerUid, controllerUidIndex);
     pods.addIndex(byTemplate, templateKeys);
+    pods.addIndex(byResourceClaim, claimsOfPod);
     const created = createOwnWrites(claims);
 
     /** Reports whether the pod status already names a claim for this request and that claim exists. */
@@ -77,7 +79,10 @@ export const resourceClaimController = defineController({
     /** Finds a claim from an earlier attempt whose pod status write failed. */
     function existingClaim({ metadata }: Pod, { name }: PodResourceClaim): ResourceClaim | undefined {
       const own = claims.byIndex(byControllerUid, metadata.uid!);
-      return own.find((claim) => claim.metadata.annotations?.[podClaimAnnotation] === name);
+      return own.find(
+        (claim) =>
+          claim.metadata.namespace === metadata.namespace && claim.metadata.annotations?.[podClaimAnnotation] === name,
+      );
     }
 
     async function createClaim(key: string, pod: Pod, request: PodResourceClaim): Promise<ResourceClaim> {
@@ -113,7 +118,7 @@ export const resourceClaimController = defineController({
 
     return {
       watches: [
-        watch(claims, podsOfClaim),
+        watch(claims, (claim) => [...podsOfClaim(claim), ...pods.byIndex(byResourceClaim, keyOf(claim)).map(keyOf)]),
         watch(templates, (template) => pods.byIndex(byTemplate, keyOf(template)).map(keyOf)),
       ],
       memories: [created],
@@ -157,7 +162,7 @@ export const resourceClaimReleaser = defineController({
     }
 
     return {
-      watches: [watch(pods, (pod) => (hasResourceClaims(pod) ? resourceClaimKeys(pod) : none))],
+      watches: [watch(pods, claimsOfPod)],
       async reconcile(claim) {
         const finished = await finishedUsers(claim);
         const { status, isReleased, isUnneeded } = planClaim(claim, ({ uid }) => finished.has(uid));
@@ -171,6 +176,8 @@ export const resourceClaimReleaser = defineController({
 });
 
 const none: readonly string[] = [];
+
+const claimsOfPod = (pod: Pod): readonly string[] => (hasResourceClaims(pod) ? resourceClaimKeys(pod) : none);
 
 function podsOfClaim(claim: ResourceClaim): readonly string[] {
   const owner = controllerOf(claim);

@@ -20,9 +20,7 @@ test("a claim from a template belongs to its pod, and names the request", () => 
       labels: { team: "red" },
       annotations: { why: "so", "resource.kubernetes.io/pod-claim-name": "gpu" },
       finalizers: [deviceFinalizer],
-      ownerReferences: [
-        { apiVersion: "v1", kind: "Pod", name: "p", uid: "uid-p", controller: true, blockOwnerDeletion: true },
-      ],
+      ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "p", uid: "uid-p", controller: true }],
     },
     spec,
   });

@@ -22,7 +22,7 @@ export function claimFromTemplate(
 ): ResourceClaim {
   const { name: podName = "", namespace, uid = "" } = pod.metadata;
   const { labels, annotations } = template.spec?.metadata ?? {};
-  const owner = { apiVersion: "v1", kind: "Pod", name: podName, uid, controller: true, blockOwnerDeletion: true };
+  const owner = { apiVersion: "v1", kind: "Pod", name: podName, uid, controller: true };
   return {
     metadata: {
       generateName: prefixOf(podName, name),
@@ -68,12 +68,13 @@ export function planClaim(
   const users = reservedFor.filter((each) => !isDone(each));
   const isLeft = users.length === 0 && (reservedFor.length > 0 || claim.metadata.deletionTimestamp !== undefined);
   // Deallocate a claim that has no consumers, because the next pod that uses the claim may need devices on another
-  // node.
-  const status = isLeft ? {} : { allocation, reservedFor: users, devices };
+  // node. Without the finalizer, the allocation is not the scheduler's.
+  const isReleased = isLeft && (claim.metadata.finalizers?.includes(deviceFinalizer) ?? false);
+  const status = isReleased ? {} : { allocation, reservedFor: users, devices };
   const owner = controllerOf(claim);
   return {
-    ...(users.length < reservedFor.length || (isLeft && allocation) ? { status } : {}),
-    isReleased: isLeft && (claim.metadata.finalizers?.includes(deviceFinalizer) ?? false),
+    ...(users.length < reservedFor.length || (isReleased && allocation) ? { status } : {}),
+    isReleased,
     isUnneeded: users.length === 0 && owner?.kind === "Pod" && isDone(owner),
   };
 }
