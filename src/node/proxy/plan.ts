@@ -13,6 +13,8 @@
  * Endpoints on ejected nodes are left out, unless no ready endpoint would remain.
  *
  * With `kubun.dev/all-ports`, each cluster IP has one more frontend for all packets that no other frontend matches.
+ *
+ * @see k8s.io/kubernetes/pkg/proxy
  */
 import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
 import { allPortsAnnotation, familiesOf, keyOf, onLoopbackAnnotation, sourceRangesOf } from "#api/index.ts";

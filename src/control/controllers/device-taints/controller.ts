@@ -1,6 +1,8 @@
 /**
  * Deletes pods that use a device with a NoExecute taint, if the pod's ResourceClaim does not tolerate the taint or its
  * toleration has expired.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/devicetainteviction
  */
 import { hasResourceClaims, keyOf, resourceClaimKeys, selectsDevice } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

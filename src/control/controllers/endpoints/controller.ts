@@ -1,4 +1,8 @@
-/** Maintains the Endpoints object of each Service that has a selector. */
+/**
+ * Maintains the Endpoints object of each Service that has a selector.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/endpoint
+ */
 import { isNamespaceTerminating, isReason, keyOf } from "#api/index.ts";
 import type { Endpoints, Service } from "#api/types/core.v1.ts";
 import { resourceReferences, type ReconcileResult } from "#api/client/index.ts";

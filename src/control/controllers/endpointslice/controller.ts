@@ -1,4 +1,8 @@
-/** Maintains the EndpointSlices of Services that have a selector. */
+/**
+ * Maintains the EndpointSlices of Services that have a selector.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/endpointslice
+ */
 import { isNamespaceTerminating, isReason, keyOf, serviceNameLabel } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * Mirrors the Endpoints of selectorless Services into EndpointSlices, which Service proxies and DNS read. User-created
  * slices are left alone.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/endpointslicemirroring
  */
 import { isNamespaceTerminating, keyOf, serviceNameLabel } from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";

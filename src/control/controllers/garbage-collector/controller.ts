@@ -1,4 +1,8 @@
-/** Deletes objects of any served kind whose owners no longer exist. Queue keys are UIDs. */
+/**
+ * Deletes objects of any served kind whose owners no longer exist. Queue keys are UIDs.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/garbagecollector
+ */
 import type { KubeObject } from "#api/index.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import type { Client, ReconcileResult } from "#api/client/index.ts";

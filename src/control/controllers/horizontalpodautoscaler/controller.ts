@@ -1,4 +1,8 @@
-/** The HorizontalPodAutoscaler controller, which scales workloads based on their metrics. */
+/**
+ * The HorizontalPodAutoscaler controller, which scales workloads based on their metrics.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/podautoscaler
+ */
 import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isConditionTrue, keyOf, semanticallyEqual, serviceTraffic } from "#api/index.ts";
 import type { HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus } from "#api/types/autoscaling.v2.ts";

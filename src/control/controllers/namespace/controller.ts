@@ -1,4 +1,8 @@
-/** Deletes the contents of a terminating namespace, then removes its finalizer. */
+/**
+ * Deletes the contents of a terminating namespace, then removes its finalizer.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/namespace
+ */
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import {

@@ -1,4 +1,8 @@
-/** Deletes pods from nodes with NoExecute taints that they do not tolerate, or no longer tolerate. */
+/**
+ * Deletes pods from nodes with NoExecute taints that they do not tolerate, or no longer tolerate.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/tainteviction
+ */
 import type { Pod } from "#api/types/core.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";

@@ -1,4 +1,8 @@
-/** Assigns each node a pod CIDR for each of the cluster's IP families. */
+/**
+ * Assigns each node a pod CIDR for each of the cluster's IP families.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/nodeipam
+ */
 import { cidrsOf } from "#lib/base/index.ts";
 import { nodePrefixLength } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";

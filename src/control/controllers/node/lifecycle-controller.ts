@@ -1,6 +1,8 @@
 /**
  * Detects nodes that have stopped sending heartbeats, sets their conditions to Unknown, taints them, and marks their
  * pods as not ready.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/nodelifecycle
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { findCondition, isNodeReady, semanticallyEqual } from "#api/index.ts";

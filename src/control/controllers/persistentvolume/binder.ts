@@ -1,6 +1,8 @@
 /**
  * Binds PersistentVolumeClaims (PVCs) to PersistentVolumes, and releases volumes whose PVC has been deleted. The volume
  * is written first and its `claimRef` is authoritative, so two PVCs never get the same volume.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/volume/persistentvolume
  */
 import { defaultStorageClassOf, keyOf, semanticallyEqual } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimStatus } from "#api/types/core.v1.ts";

@@ -2,6 +2,8 @@
  * Handles PVCs that request more storage than their volume has. A CSI driver's resizer expands its own volumes, and
  * local volumes are expanded here. In both cases the kubelet completes the resize and writes the new capacity to the
  * PVC (KEP-1790).
+ *
+ * @see k8s.io/kubernetes/pkg/controller/volume/expand
  */
 import { formatTime, isBoundTo, localVolumeDriver, setCondition, storageBytes } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";

@@ -1,6 +1,8 @@
 /**
  * Protects PVCs and volumes from deletion while they are in use. Admission adds a finalizer to each, and these
  * controllers restore it if an update drops it, and remove it once the object is no longer used.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/volume/{pvcprotection,pvprotection,vacprotection,ephemeral}
  */
 import { isControlledBy, keyOf, type KubeObject } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * Maintains the `Unused` condition of PVCs, whose transition time helps administrators find forgotten volumes
  * (KEP-5541).
+ *
+ * @see k8s.io/kubernetes/pkg/controller/volume/pvcprotection
  */
 import { formatTime, setCondition } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";

@@ -1,6 +1,8 @@
 /**
  * Deletes pods that no kubelet will clean up: pods on deleted or out-of-service nodes, terminating pods that were never
  * scheduled, and the oldest terminated pods.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/podgc
  */
 import type { Pod } from "#api/types/core.v1.ts";
 import { resourceReferences, type ReconcileResult } from "#api/client/index.ts";

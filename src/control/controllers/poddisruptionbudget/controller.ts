@@ -1,4 +1,8 @@
-/** Maintains the status of PodDisruptionBudgets, which limits how many pods can be evicted or preempted. */
+/**
+ * Maintains the status of PodDisruptionBudgets, which limits how many pods can be evicted or preempted.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/disruption
+ */
 import { controllerOf, selectorFromLabelSelector } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * Manages the ResourceClaims of pods: creates them from templates, releases them when their pods finish, and deletes
  * them with the pod they were created for. The scheduler allocates the devices.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/resourceclaim
  */
 import {
   controllerOf,

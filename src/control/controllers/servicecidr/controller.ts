@@ -1,4 +1,8 @@
-/** Marks ServiceCIDRs as ready, and blocks their removal while Services use their addresses. */
+/**
+ * Marks ServiceCIDRs as ready, and blocks their removal while Services use their addresses.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/servicecidrs
+ */
 import { formatTime, setCondition } from "#api/index.ts";
 import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";

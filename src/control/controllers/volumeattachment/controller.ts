@@ -1,6 +1,8 @@
 /**
  * Creates a VolumeAttachment for each node whose pods need a CSI volume, and deletes it once the node has unmounted the
  * volume. The driver's attacher does the actual work, and holds a finalizer on the object until the volume is detached.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/volume/attachdetach
  */
 import {
   attachmentName,
