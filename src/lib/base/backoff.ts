@@ -22,3 +22,10 @@ export function backoffMs(backoff: Backoff, retries: number, random: Pick<Random
 export function exactBackoffMs({ initialMs, maxMs, factor = 2 }: Backoff, retries: number): number {
   return Math.min(maxMs, initialMs * factor ** Math.max(0, retries));
 }
+
+/**
+ * Returns the delay before the next poll for something that may never happen. It prolongs a wait by at most 5% or 15 s,
+ * and allows about 150 polls in the first ten minutes if `minMs` is at least 50.
+ */
+export const pollDelayMs = (minMs: number, waitedMs: number): number =>
+  Math.max(minMs, Math.min(waitedMs / 20, 15_000));

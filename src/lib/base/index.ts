@@ -1,6 +1,6 @@
 export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
-export { type Backoff, backoffMs, exactBackoffMs } from "./backoff.ts";
+export { type Backoff, backoffMs, exactBackoffMs, pollDelayMs } from "./backoff.ts";
 export { formatBinaryBytes, formatBytes } from "./byte-size.ts";
 export {
   type ByteReader,

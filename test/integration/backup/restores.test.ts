@@ -139,7 +139,7 @@ describe("a restore", () => {
     const { controller, step } = await start({ images: true });
     expect(await step()).toEqual({ phase: "Pending", message: "waiting for the backup to finish" });
     await controller.world.advance(hourMs);
-    expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 1_000 });
+    expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 15_000 });
     expect(controller.writes).toEqual([]);
     await api.patch(backups, "b", { status: { phase: "Completed" } });
     await step();

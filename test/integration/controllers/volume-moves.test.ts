@@ -244,10 +244,14 @@ describe("a volume move", () => {
     ["Finishing", "Finishing", "InternalError"],
     ["RollingBack", "RollingBack", "the cause"],
   ] as const)("in %s is %s after 30 s of errors", async (phase, next, message) => {
-    const { controller, step, faults } = await start({ ...inPhase(phase), message: "the cause" });
+    const { controller, step, faults } = await start({
+      ...inPhase(phase),
+      message: "the cause",
+      since: formatTime(startMs),
+    });
     faults.set("GET persistentvolumes/data", () => failure(500, "InternalError"));
     await controller.world.advance(60_000);
-    expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 1_000 });
+    expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 3_000 });
     await controller.world.advance(29_999);
     expect([(await step()).phase, controller.events]).toEqual([phase, []]);
     await controller.world.advance(1);

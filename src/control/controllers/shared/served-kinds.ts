@@ -3,7 +3,7 @@
  * and every 30 seconds.
  */
 import type { KubeObject } from "#api/index.ts";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, exactBackoffMs, type World } from "#lib/base/index.ts";
 import {
   type Client,
   type DiscoveredResource,
@@ -16,7 +16,7 @@ import {
 /** Delay between a change and discovery, so that several changes share one discovery. */
 const settleMs = 100;
 const restMs = 30_000;
-const retryMs = 500;
+const retry = { initialMs: 500, maxMs: 5_000 };
 
 export interface KindSubscriber {
   added(kind: DiscoveredResource): void;
@@ -46,6 +46,7 @@ export function createServedKinds(of: {
   const ready = Promise.withResolvers<void>();
   let known: ReadonlyMap<string, DiscoveredResource> = new Map();
   let cancelRest: Cancel = () => undefined;
+  let failures = 0;
   let isAsking = false;
   let isOutdated = false;
   let stopped = false;
@@ -61,11 +62,12 @@ export function createServedKinds(of: {
     let nextMs = restMs;
     try {
       const { resources, stale } = await discoverResources(client);
+      failures = 0;
       if (stale.length > 0) world.log.warn("discovery of some groups failed", { stale });
       if (!stopped) update(nextKinds(known, resources, new Set(stale)));
     } catch (error) {
       if (!stopped) world.log.warn("discovery failed", { error });
-      nextMs = retryMs;
+      nextMs = exactBackoffMs(retry, failures++);
     }
     isAsking = false;
     restFor(isOutdated ? settleMs : nextMs);

@@ -7,7 +7,7 @@ import {
   volumeMoves,
   type VolumeMoveStatus,
 } from "#api/index.ts";
-import { errorMessage, unreachable } from "#lib/base/index.ts";
+import { errorMessage, pollDelayMs, unreachable } from "#lib/base/index.ts";
 import { defineController, eventPermission } from "../controller.ts";
 import { diskPermissions } from "../local-volumes/node-disks.ts";
 import { addFinalizer, deleteObject, removeFinalizer, writeStatus } from "../shared/writes.ts";
@@ -112,7 +112,8 @@ export const volumeMoveController = defineController({
         if (isNewPhase && next.phase === "RollingBack") {
           recorder.event(move, { type: "Warning", reason: "MoveFailed", message: next.message ?? "" });
         }
-        return { requeueAfterMs: hasFailed ? retryMs : next.phase === "Switching" ? pollMs.Switching : pollMs.other };
+        const minMs = hasFailed ? retryMs : next.phase === "Switching" ? pollMs.Switching : pollMs.other;
+        return { requeueAfterMs: pollDelayMs(minMs, world.clock.now() - (parseTime(status.since) ?? Infinity)) };
       },
     };
   },

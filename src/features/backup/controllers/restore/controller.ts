@@ -3,7 +3,7 @@ import { ifFound } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
 import { defineController } from "#control/controllers/controller.ts";
 import { deleteObject, writeStatus } from "#control/controllers/shared/writes.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, pollDelayMs } from "#lib/base/index.ts";
 import { hasBackupEnded, hasRestoreEnded, hasUnseenWarnings, snapshotContents } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores, type RestoreStatus } from "../../api/kinds/restore.ts";
@@ -118,7 +118,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
         if (next.error !== undefined && next.error !== error) {
           recorder.event(restore, { type: "Warning", reason: "RestoreFailed", message: next.error });
         }
-        return { requeueAfterMs: pollMs };
+        return { requeueAfterMs: pollDelayMs(pollMs, world.clock.now() - (parseTime(status.since) ?? Infinity)) };
       },
     };
   },
