@@ -229,9 +229,13 @@ function checkKind(given: KindName | undefined, expected: KindName): void {
       `${given.kind} in version ${JSON.stringify(given.version)} cannot be handled as a ${expected.kind}: no kind ${JSON.stringify(given.kind)} is registered for it`,
     );
   }
+  const apiVersion = groupVersion(given);
+  // Older drain tools still send this version, which has the same fields.
+  const isBetaEviction = apiVersion === "policy/v1beta1" && given.kind === "Eviction" && expected.group === "policy";
+  if (apiVersion === "" || isBetaEviction) return;
   if (given.group !== expected.group || given.version !== expected.version) {
     throw badRequest(
-      `the API version in the data (${groupVersion(given)}) does not match the expected API version (${groupVersion(expected)})`,
+      `the API version in the data (${apiVersion}) does not match the expected API version (${groupVersion(expected)})`,
     );
   }
 }

@@ -53,6 +53,10 @@ export function applyPatch<T extends object = KubeObject>(request: PatchRequest)
   const own = touched && request.sharesRest ? copyOfMembers(original, touched) : cloneJson(original);
   const patched = orStatus(() => apply(own, patch));
   if (!isJsonObject(patched)) throw unprocessable("the patched document is not an object");
+  // Ansible's k8s_scale sends the parent's kind to `/scale`. Upstream ignores the kind in this type of patch.
+  if (mediaType === strategicMergePatchMediaType) {
+    for (const key of ["apiVersion", "kind"]) if (key in original) patched[key] = original[key];
+  }
   const toRead = type?.isCustom ? undefined : touched;
   const decoded = decodePatched<T>({ object: patched, type: request.type, patchText: text, touched: toRead });
   return { ...decoded, problems: [...duplicates.map((path) => `duplicate field "${path}"`), ...decoded.problems] };

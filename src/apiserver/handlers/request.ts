@@ -51,6 +51,8 @@ export async function admitOwnKind(
     readonly object: KubeObject;
     readonly old?: KubeObject;
     readonly dryRun: boolean;
+    /** Completes the object between the mutating and the validating phase. */
+    readonly prepare?: () => void;
   },
 ): Promise<void> {
   const { parts, definition, info } = request;
@@ -58,6 +60,7 @@ export async function admitOwnKind(
   const { namespace, name } = info;
   const admission = { ...writeRequest(request, dryRun), operation, definition, namespace, name, object, old };
   await parts.admission.admit(admission);
+  of.prepare?.();
   await parts.admission.validate(admission);
 }
 

@@ -125,9 +125,21 @@ function attributeErrors({ resourceAttributes, nonResourceAttributes }: AccessSp
     const detail = "cannot be specified in combination with resourceAttributes";
     return [invalidValue("spec.nonResourceAttributes", nonResourceAttributes, detail)];
   }
-  if (resourceAttributes || nonResourceAttributes) return [];
+  if (resourceAttributes) return selectorErrors(resourceAttributes);
+  if (nonResourceAttributes) return [];
   const detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
   return [invalidValue("spec.resourceAttributes", null, detail)];
+}
+
+function selectorErrors({ fieldSelector, labelSelector }: ResourceAttributes): FieldError[] {
+  return Object.entries({ fieldSelector, labelSelector }).flatMap(([name, selector]) => {
+    if (selector === undefined || Boolean(selector.rawSelector) !== Boolean(selector.requirements?.length)) return [];
+    return invalidValue(
+      `spec.resourceAttributes.${name}`,
+      selector,
+      "exactly one of rawSelector or requirements must be specified",
+    );
+  });
 }
 
 function subjectErrors({ user = "", groups = [] }: SubjectSpec): FieldError[] {
@@ -173,11 +185,17 @@ function attributesOf(resource: ResourceAttributes | undefined, path: NonResourc
   };
 }
 
+/** Ignores requirements that a request could not have. The review is then about broader access, which is safe. */
 function selectorsOf({ fieldSelector, labelSelector }: ResourceAttributes) {
-  const fields = (fieldSelector?.requirements ?? []).map(({ key = "", operator, values: [value = ""] = [] }) => {
-    return { field: key, operator: operator === "In" ? "=" : "!=", value } as const;
-  });
-  const labels = (labelSelector?.requirements ?? []).map(requirementFromExpression);
+  const fields = (fieldSelector?.requirements ?? [])
+    .filter(({ operator, values }) => ["In", "NotIn"].includes(operator) && values?.length === 1)
+    .map(
+      ({ key = "", operator, values }) =>
+        ({ field: key, operator: operator === "In" ? "=" : "!=", value: values![0]! }) as const,
+    );
+  const labels = (labelSelector?.requirements ?? [])
+    .filter(({ operator }) => ["In", "NotIn", "Exists", "DoesNotExist"].includes(operator))
+    .map(requirementFromExpression);
   return {
     fieldSelector: fieldSelector?.rawSelector ?? formatFieldSelector(fields),
     labelSelector: labelSelector?.rawSelector ?? formatSelector(labels),

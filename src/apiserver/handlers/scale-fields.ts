@@ -4,7 +4,6 @@
  */
 import {
   formatSelector,
-  internalError,
   selectorFromLabels,
   selectorFromLabelSelector,
   type KubeObject,
@@ -15,7 +14,12 @@ import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { getKey, setKey } from "#lib/base/index.ts";
 
 export interface ScaleFields {
-  read(object: KubeObject): { readonly wanted: number; readonly present: number; readonly selector: string };
+  /** `wanted` is undefined if a custom resource lacks the field. */
+  read(object: KubeObject): {
+    readonly wanted: number | undefined;
+    readonly present: number;
+    readonly selector: string;
+  };
   /** Mutates `object`. */
   setWanted(object: KubeObject, replicas: number): void;
 }
@@ -61,13 +65,11 @@ function customFields({ specReplicasPath, statusReplicasPath, labelSelectorPath 
   return {
     read(object) {
       const wanted = at(object, specReplicasPath);
-      if (typeof wanted !== "number") {
-        throw internalError(new Error(`the spec replicas field ${JSON.stringify(specReplicasPath)} does not exist`));
-      }
+
       const present = at(object, statusReplicasPath);
       const selector = labelSelectorPath ? at(object, labelSelectorPath) : "";
       return {
-        wanted,
+        wanted: typeof wanted === "number" ? wanted : undefined,
         present: typeof present === "number" ? present : 0,
         selector: typeof selector === "string" ? selector : "",
       };

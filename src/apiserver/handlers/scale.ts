@@ -2,17 +2,19 @@
 import { cloneJson, type DeepReadonly } from "#lib/base/index.ts";
 import {
   ageColumn,
+  badRequest,
   checkConfiguration,
   defineResource,
   groupVersion,
+  internalError,
   invalid,
   invalidValue,
+  type KubeObject,
   methodNotAllowed,
   nameColumn,
   numberColumn,
-  typeOf,
-  type KubeObject,
   type ResourceDefinition,
+  typeOf,
 } from "#api/index.ts";
 import type { Scale } from "#api/types/autoscaling.v1.ts";
 import { checkPreconditions, type StoredObject } from "../registry/object-store.ts";
@@ -28,6 +30,8 @@ import { scaleFieldsOf } from "./scale-fields.ts";
 import { derivedResponse } from "./response/responses.ts";
 
 const scaleType = "autoscaling/v1.Scale";
+/** Stands for missing replicas in a custom resource, because a Scale cannot distinguish them from zero. */
+const unsetReplicas = -(2 ** 31);
 
 /** Used only for printing; Scales have no URL of their own. */
 const scales = defineResource<Scale & KubeObject>({
@@ -107,6 +111,8 @@ async function rescale(
       setNamespace(scale as KubeObject, definition, info.namespace);
       await admitOwnKind(request, { operation: "UPDATE", object: scale as KubeObject, old: old as KubeObject, dryRun });
       const replicas = scale.spec?.replicas ?? 0;
+      if (replicas === unsetReplicas && definition.custom)
+        throw badRequest(`${replicasField(definition)} cannot be empty`);
       checkReplicas(info.name, replicas);
       const next = copyOf(current);
       scaleFieldsOf(definition).setWanted(next, replicas);
@@ -129,6 +135,9 @@ async function rescale(
   return answer(request, stored);
 }
 
+const replicasField = ({ custom }: ResourceDefinition): string =>
+  `the spec replicas field ${JSON.stringify(custom?.scale?.specReplicasPath)}`;
+
 function checkReplicas(name: string, replicas: number): void {
   if (replicas >= 0) return;
   const error = invalidValue("spec.replicas", replicas, "must be greater than or equal to 0");
@@ -137,12 +146,14 @@ function checkReplicas(name: string, replicas: number): void {
 
 function answer({ parts, definition, context }: ResourceRequest, stored: StoredObject): Response {
   const scale = scaleOf(definition, parts.registry.decode(definition, stored));
+  if (scale.spec!.replicas === unsetReplicas)
+    throw internalError(new Error(`${replicasField(definition)} does not exist`));
   return derivedResponse(context, scales, scale as Scale & KubeObject);
 }
 
 function scaleOf(definition: ResourceDefinition, object: DeepReadonly<KubeObject>): Scale {
   const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
-  const { wanted, present, selector } = scaleFieldsOf(definition).read(object as KubeObject);
+  const { wanted = unsetReplicas, present, selector } = scaleFieldsOf(definition).read(object as KubeObject);
   return {
     kind: "Scale",
     apiVersion: "autoscaling/v1",

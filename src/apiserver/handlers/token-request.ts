@@ -3,20 +3,22 @@
  * object becomes invalid when that object is deleted.
  */
 import {
+  badRequest,
   conflict,
+  type FieldError,
   formatTime,
   invalid,
   invalidValue,
   methodNotAllowed,
   notFound,
-  type FieldError,
 } from "#api/index.ts";
 import type { TokenRequest } from "#api/types/authentication.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { unverifiedClaims } from "#lib/base/index.ts";
 import { expirationMaxSeconds, type ObjectRef } from "../authn/service-account-tokens.ts";
 import { checkNodeToken } from "./node-token.ts";
 import { decodeKind, isDryRun } from "./write/decode.ts";
-import { admitOwnKind, checkName, setNamespace, type ResourceRequest } from "./request.ts";
+import { admitOwnKind, setNamespace, type ResourceRequest } from "./request.ts";
 import { jsonResponse } from "./response/responses.ts";
 
 const expirationDefaultSeconds = 3600;
@@ -29,10 +31,19 @@ export async function handleTokenRequest(request: ResourceRequest): Promise<Resp
     throw methodNotAllowed({ group: "", resource: "serviceaccounts" }, context.request.method.toLowerCase());
   }
   const body = await decodeKind<TokenRequest>(context, "authentication/v1.TokenRequest");
-  checkName(body, info.name);
+  if ((body.metadata.name ||= info.name) !== info.name) {
+    throw invalidRequest([
+      invalidValue("metadata.name", body.metadata.name, "must match the service account name if specified"),
+    ]);
+  }
   setNamespace(body, definition, info.namespace);
   const dryRun = isDryRun(context);
-  await admitOwnKind(request, { operation: "CREATE", object: body, dryRun });
+  body.spec = { expirationSeconds: expirationDefaultSeconds, ...body.spec };
+  const { audiences: requestedAudiences } = body.spec;
+  const prepare = () => {
+    if (!body.spec?.audiences?.length) body.spec = { ...body.spec, audiences: [parts.tokens.issuer] };
+  };
+  await admitOwnKind(request, { operation: "CREATE", object: body, dryRun, prepare });
   const { metadata, spec = {} } = body;
   const account = parts.registry.decode(definition, await parts.registry.get(definition, info));
   if (metadata.uid && metadata.uid !== account.metadata.uid) {
@@ -41,9 +52,9 @@ export async function handleTokenRequest(request: ResourceRequest): Promise<Resp
   }
   const expirationSeconds = spec.expirationSeconds ?? expirationDefaultSeconds;
   const errors = expirationErrors(expirationSeconds);
-  if (errors.length > 0) throw invalid({ group: "authentication.k8s.io", kind: "TokenRequest", name: "" }, errors);
-  const audiences = spec.audiences?.length ? spec.audiences : [parts.tokens.issuer];
-  const bound = await boundObject(request, spec);
+  if (errors.length > 0) throw invalidRequest(errors);
+  const audiences = spec.audiences!;
+  const bound = await boundObject(request, { ...spec, audiences: requestedAudiences });
   const issued = dryRun
     ? { token: "", expiresMs: context.nowMs + expirationSeconds * 1000 }
     : parts.tokens.issue(
@@ -56,16 +67,24 @@ export async function handleTokenRequest(request: ResourceRequest): Promise<Resp
         },
         context.nowMs,
       );
+  if (!dryRun)
+    context.audit?.annotate(
+      "authentication.kubernetes.io/issued-credential-id",
+      `JTI=${String(unverifiedClaims(issued.token)?.["jti"])}`,
+    );
   const { name, namespace } = info;
   const answer: TokenRequest = {
     kind: "TokenRequest",
     apiVersion: "authentication.k8s.io/v1",
-    metadata: { ...metadata, name, namespace, creationTimestamp: formatTime(context.nowMs) },
+    metadata: { ...metadata, name, namespace, uid: account.metadata.uid, creationTimestamp: formatTime(context.nowMs) },
     spec: { ...spec, audiences, expirationSeconds },
     status: { token: issued.token, expirationTimestamp: formatTime(issued.expiresMs) },
   };
   return jsonResponse(context, answer, 201);
 }
+
+const invalidRequest = (errors: readonly FieldError[]) =>
+  invalid({ group: "authentication.k8s.io", kind: "TokenRequest", name: "" }, errors);
 
 function expirationErrors(seconds: number): FieldError[] {
   const field = "spec.expirationSeconds";
@@ -88,24 +107,22 @@ async function boundObject(
   }
   const { kind = "", name = "", uid } = ref;
   const plural = bindableKinds.get(kind);
-  if (plural === undefined || (ref.apiVersion ?? "v1") !== "v1") {
-    const detail = `cannot bind token for serviceaccount ${JSON.stringify(request.info.name)} to object of type ${ref.apiVersion ?? ""}, Kind=${kind}`;
-    const error = invalidValue("spec.boundObjectRef", ref, detail);
-    throw invalid({ group: "authentication.k8s.io", kind: "TokenRequest", name: "" }, [error]);
+  if (plural === undefined || ref.apiVersion?.includes("/")) {
+    throw badRequest(`cannot bind token to object of type ${ref.apiVersion ?? ""}, Kind=${kind}`);
   }
   const { parts, info } = request;
   const definition = parts.versions.find({ group: "", version: "v1", resource: plural });
   if (definition === undefined) throw notFound({ group: "", resource: plural }, name);
   const namespace = definition.namespaced ? info.namespace : "";
   const object = parts.registry.decode(definition, await parts.registry.get(definition, { namespace, name }));
+  const pod = plural === "pods" ? (object as Pod) : undefined;
+  await checkNodeToken(request, pod, audiences);
   if (uid && uid !== object.metadata.uid) {
     const why = `the UID in the bound object reference (${uid}) does not match the UID in record. The object might have been deleted and then recreated`;
     throw conflict({ group: "", resource: plural }, name, why);
   }
   const reference = { name, uid: object.metadata.uid! };
-  const pod = plural === "pods" ? (object as Pod) : undefined;
   if (pod) checkPodRunsAs(pod, info.name);
-  await checkNodeToken(request, pod, audiences);
   if (pod) return { pod: reference, ...nodeOf(request, pod) };
   return plural === "nodes" ? { node: reference } : { secret: reference };
 }
@@ -114,8 +131,7 @@ function checkPodRunsAs(pod: Pod, account: string): void {
   const runsAs = pod.spec?.serviceAccountName ?? "";
   if (runsAs === account) return;
   const detail = `cannot bind token for serviceaccount ${JSON.stringify(account)} to pod running with different serviceaccount name.`;
-  const error = invalidValue("spec.boundObjectRef.name", pod.metadata.name, detail);
-  throw invalid({ group: "authentication.k8s.io", kind: "TokenRequest", name: "" }, [error]);
+  throw badRequest(detail);
 }
 
 function nodeOf({ parts }: ResourceRequest, pod: Pod): { readonly node?: ObjectRef } {

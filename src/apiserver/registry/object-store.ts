@@ -13,7 +13,6 @@
  */
 import {
   conflict,
-  formatTime,
   modifiedConflict,
   notFound,
   serverTimeout,
@@ -46,7 +45,7 @@ import { encodeShared } from "./shortcuts/shared-objects.ts";
 import type { EncodedObject } from "./shortcuts/template-cache.ts";
 import { encodeStored, type Stored } from "./stored.ts";
 import type { StoreQuota } from "./store-quota.ts";
-import { finalizersFor, type Propagation } from "./system-metadata.ts";
+import { finalizersFor, type Propagation, setGracePeriod } from "./system-metadata.ts";
 import type { Versions } from "./versions.ts";
 
 export interface ObjectStoreOptions {
@@ -286,7 +285,9 @@ export class ObjectStore {
       if (isMarked && equalJson(next, old)) return { ...found, isRemoved: false };
       const reserve = deletion.reserve && (() => deletion.reserve!(old));
       const replacement = { next: isMarked ? next : old, old, found, write, reserve };
-      if (isMarked && definition.hasGeneration && next.metadata.generation !== undefined) next.metadata.generation += 1;
+      const isNewlyMarked = isMarked && old.metadata.deletionTimestamp === undefined;
+      if (isNewlyMarked && definition.hasGeneration && next.metadata.generation !== undefined)
+        next.metadata.generation += 1;
       const stored = await (isMarked
         ? this.#writeReplacement(definition, replacement)
         : this.#delete(definition, replacement));
@@ -307,10 +308,7 @@ export class ObjectStore {
     if (wasDeleting) grace = requested === undefined ? before : Math.min(grace, before);
     this.#lifecycle(definition)?.beforeDelete?.(next, nowMs);
     if (grace <= 0 && !this.#hasFinalizers(definition, next)) return false;
-    if (!wasDeleting || grace < before) {
-      metadata.deletionTimestamp = formatTime(nowMs + grace * 1000);
-      metadata.deletionGracePeriodSeconds = grace;
-    }
+    if (!wasDeleting || grace < before) setGracePeriod(next, { seconds: grace, nowMs });
     return true;
   }
 

@@ -37,7 +37,7 @@ import {
   type StoredObject,
   type StoreWrite,
 } from "./object-store.ts";
-import { clearSystemMetadata, setCreationMetadata } from "./system-metadata.ts";
+import { clearSystemMetadata, dropRepeatedOwners, setCreationMetadata } from "./system-metadata.ts";
 import {
   checkResourceVersion,
   checkUpdate,
@@ -105,6 +105,7 @@ export class Registry extends ObjectStore {
   async create(definition: ResourceDefinition, object: KubeObject, request: CreateRequest): Promise<StoredObject> {
     const { namespace = "" } = object.metadata;
     clearSystemMetadata(object);
+    dropRepeatedOwners(object, request.warn);
     await this.setOwners(definition, object, undefined, request, request.size.bytes);
     await this.#admit("CREATE", definition, request, object, undefined);
     definition.defaults?.(object);
@@ -187,6 +188,7 @@ export class Registry extends ObjectStore {
       const next = await change(current, storedBytes);
       checkResourceVersion(definition, next, old);
       const bytes = Math.max(storedBytes, request.size.bytes);
+      dropRepeatedOwners(next, request.warn);
       await this.setOwners(definition, next, old, request, bytes);
       await this.#admit("UPDATE", definition, request, next, old);
       await this.prepare(definition, next, old, { ...request, strategy }, bytes);
@@ -255,6 +257,7 @@ export class Registry extends ObjectStore {
   ): Promise<void> {
     const { managedFields } = object.metadata;
     await this.#admission.admit(admissionRequest(operation, definition, request, object, old));
+    dropRepeatedOwners(object, request.warn);
     this.#fieldOwners.checkAfterAdmission(object, managedFields, request.warn);
   }
 }

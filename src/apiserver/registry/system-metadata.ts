@@ -1,5 +1,5 @@
 /** The metadata fields that the server sets regardless of what a client sends. Pure. */
-import { formatTime, groupVersion, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import { formatTime, groupVersion, type KubeObject, parseTime, type ResourceDefinition } from "#api/index.ts";
 
 export function clearSystemMetadata({ metadata }: KubeObject): void {
   delete metadata.uid;
@@ -45,6 +45,32 @@ export function setUpdateMetadata(next: KubeObject, old: KubeObject): void {
 export function keepOld<T extends object, K extends keyof T>(next: T, old: T, field: K): void {
   if (old[field] === undefined) delete next[field];
   else next[field] = old[field];
+}
+
+/** Removes exact repetitions, which controllers cause by appending their reference on every reconcile. */
+export function dropRepeatedOwners({ metadata }: KubeObject, warn: (text: string) => void): void {
+  const { ownerReferences } = metadata;
+  if (ownerReferences === undefined || ownerReferences.length < 2) return;
+  const groups = [...Map.groupBy(ownerReferences, (owner) => JSON.stringify(Object.entries(owner).sort())).values()];
+  const repeated = groups.flatMap((group) => group.slice(1)).map(({ uid }) => uid);
+  if (repeated.length === 0) return;
+  metadata.ownerReferences = groups.map(([first]) => first!);
+  warn(
+    `.metadata.ownerReferences contains duplicate entries; please fix your requests; duplicate UID(s) observed: ${repeated.join(", ")}`,
+  );
+}
+
+/** Starts or shortens the grace period, which counts from the first deletion. */
+export function setGracePeriod(
+  { metadata }: KubeObject,
+  { seconds, nowMs }: { readonly seconds: number; readonly nowMs: number },
+): void {
+  const formerEndMs = parseTime(metadata.deletionTimestamp);
+  const startMs = formerEndMs === undefined ? nowMs : formerEndMs - Number(metadata.deletionGracePeriodSeconds) * 1000;
+  const endMs = startMs + seconds * 1000;
+  metadata.deletionTimestamp = formatTime(Math.max(endMs, nowMs));
+  // A period that is already over becomes one second, because zero would remove a pod that still runs.
+  metadata.deletionGracePeriodSeconds = endMs < nowMs ? Math.min(seconds, 1) : seconds;
 }
 
 export type Propagation = "Background" | "Foreground" | "Orphan" | "Keep";

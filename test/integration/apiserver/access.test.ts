@@ -347,7 +347,7 @@ describe("service account tokens", () => {
     await api.call("POST", accounts, serviceAccount);
     const ask = (spec: object) => api.call("POST", `${accounts}/default/token`, { spec });
     expect((await ask({ expirationSeconds: 10 })).code).toBe(422);
-    expect((await ask({ boundObjectRef: { kind: "ConfigMap", name: "x" } })).code).toBe(422);
+    expect((await ask({ boundObjectRef: { kind: "ConfigMap", name: "x" } })).code).toBe(400);
     expect((await ask({ boundObjectRef: { kind: "Pod", name: "absent" } })).code).toBe(404);
     expect((await api.call("POST", `${accounts}/absent/token`, { spec: {} })).code).toBe(404);
   });

@@ -105,8 +105,7 @@ describe("an eviction", () => {
   test.each([
     ["a stale resourceVersion", 409, { preconditions: { resourceVersion: "1" } }],
     ["the uid of another pod", 409, { preconditions: { uid: "other" } }],
-    ["a negative grace period", 400, { gracePeriodSeconds: -5 }],
-    ["an unknown propagation policy", 400, { propagationPolicy: "Sideways" }],
+    ["an unknown propagation policy", 422, { propagationPolicy: "Sideways" }],
   ])("with %s fails and spends nothing", async (_, code, options) => {
     await using api = await startWithPod({});
     for (const each of [options, { ...options, dryRun: ["All"] }]) {

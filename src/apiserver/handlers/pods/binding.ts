@@ -39,7 +39,10 @@ export async function bind(request: ResourceRequest, binding: Binding): Promise<
   setNamespace(binding as KubeObject, definition, info.namespace);
   const { name = "", uid, resourceVersion } = binding.metadata;
   const ofPod = { ...request, definition, info: { ...info, name, subresource: "binding" } };
-  await admitOwnKind(ofPod, { operation: "CREATE", object: binding as KubeObject, dryRun });
+  const creation = { operation: "CREATE", object: binding as KubeObject, dryRun } as const;
+  // A request for `bindings` is admitted under both names, so that it cannot bypass a policy for either.
+  if (info.subresource === "") await admitOwnKind({ ...request, info: { ...info, name } }, creation);
+  await admitOwnKind(ofPod, creation);
   checkTarget(binding);
   const write = {
     ...writeRequest(request, dryRun),

@@ -2,10 +2,10 @@
  * `POST pods/x/eviction`: a deletion that a PodDisruptionBudget may reject. The budget update, the pod condition and
  * the deletion are one transaction, so a failed eviction changes nothing.
  */
-import { formatTime, methodNotAllowed, setCondition, type KubeObject } from "#api/index.ts";
+import { formatTime, invalid, invalidValue, type KubeObject, methodNotAllowed, setCondition } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
-import { decodeKind, isDryRun } from "../write/decode.ts";
+import { decodeKind, isDryRun, unsafeOption } from "../write/decode.ts";
 import { deletionOf } from "../write/delete.ts";
 import { admitOwnKind, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
 import { jsonResponse, successStatus } from "../response/responses.ts";
@@ -22,6 +22,10 @@ export async function handleEviction(request: ResourceRequest): Promise<Response
   const eviction = await decodeKind<Eviction>(context, "policy/v1.Eviction");
   checkName(eviction, info.name);
   setNamespace(eviction, definition, info.namespace);
+  if (eviction.deleteOptions?.[unsafeOption]) {
+    const error = invalidValue(`deleteOptions.${unsafeOption}`, true, "can not be set for pod eviction");
+    throw invalid({ group: "policy", kind: "Eviction", name: info.name }, [error]);
+  }
   const dryRun = isDryRun(context, eviction.deleteOptions?.dryRun);
   await admitOwnKind(request, { operation: "CREATE", object: eviction, dryRun });
   const deletion = {

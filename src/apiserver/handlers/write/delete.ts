@@ -1,6 +1,17 @@
 /** DELETE of one object or of a collection. */
-import { badRequest, groupVersion, isInt64, isReason, type ResourceDefinition } from "#api/index.ts";
+import {
+  badRequest,
+  type FieldError,
+  groupVersion,
+  invalid,
+  invalidValue,
+  isInt64,
+  isReason,
+  notSupported,
+  type ResourceDefinition,
+} from "#api/index.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
+import { controllerUser } from "#api/kubun/index.ts";
 import type { Deletion } from "../../registry/object-store.ts";
 import { decodeDeleteOptions, isDryRun, unsafeOption } from "./decode.ts";
 import { deleteUnreadable } from "./delete-unreadable.ts";
@@ -59,7 +70,9 @@ export async function deleteCollection(request: ResourceRequest): Promise<Respon
     for (const { namespace, name, value } of queue) {
       await pause(value.length);
       try {
-        await parts.registry.delete(definition, { namespace, name }, deletion, writeRequest(request, dryRun, options));
+        const write = writeRequest(request, dryRun, options);
+        if (isCrdCleanup(request)) await parts.registry.remove(definition, { namespace, name }, deletion, write);
+        else await parts.registry.delete(definition, { namespace, name }, deletion, write);
       } catch (error) {
         if (!isGone(error)) throw error;
       }
@@ -71,21 +84,37 @@ export async function deleteCollection(request: ResourceRequest): Promise<Respon
   return listResponse({ ...parts, context, definition }, entries, { resourceVersion: metadata.resourceVersion });
 }
 
+/** As upstream, the cleanup of a deleted CRD bypasses admission, because the operator's webhook is often gone by then. */
+const isCrdCleanup = ({ definition, context }: ResourceRequest): boolean =>
+  definition.custom?.isTerminating() === true &&
+  context.user.username === controllerUser("customresourcedefinition-controller").username;
+
 /** Checks the options and fills in defaults. */
 export function deletionOf(definition: ResourceDefinition, options: DeleteOptions): Deletion {
   const { gracePeriodSeconds, propagationPolicy, orphanDependents, preconditions } = options;
-  if (gracePeriodSeconds !== undefined && !(isInt64(gracePeriodSeconds) && gracePeriodSeconds >= 0)) {
-    if (gracePeriodSeconds !== -1) throw badRequest("gracePeriodSeconds must be a non-negative integer");
-  }
+  if (gracePeriodSeconds !== undefined && !isInt64(gracePeriodSeconds))
+    throw badRequest("gracePeriodSeconds must be an integer");
   if (propagationPolicy !== undefined && orphanDependents !== undefined) {
-    throw badRequest("orphanDependents and deletionPropagation cannot be both set");
+    throw invalidOptions(
+      invalidValue(
+        "propagationPolicy",
+        propagationPolicy,
+        "orphanDependents and deletionPropagation cannot be both set",
+      ),
+    );
   }
   return {
-    ...(gracePeriodSeconds === undefined ? {} : { gracePeriodSeconds: Math.max(Number(gracePeriodSeconds), 0) }),
+    // A negative period is the shortest graceful one. Zero would remove a pod that still runs.
+    ...(gracePeriodSeconds === undefined
+      ? {}
+      : { gracePeriodSeconds: gracePeriodSeconds < 0 ? 1 : Number(gracePeriodSeconds) }),
     ...(preconditions === undefined ? {} : { preconditions }),
     propagation: propagationOf(definition, propagationPolicy, orphanDependents),
   };
 }
+
+const invalidOptions = (error: FieldError) =>
+  invalid({ group: "meta.k8s.io", kind: "DeleteOptions", name: "" }, [error]);
 
 function propagationOf(
   definition: ResourceDefinition,
@@ -94,7 +123,7 @@ function propagationOf(
 ): Deletion["propagation"] {
   if (policy === "Background" || policy === "Foreground" || policy === "Orphan") return policy;
   if (policy !== undefined && policy !== "") {
-    throw badRequest(`invalid DeletionPropagation ${JSON.stringify(policy)}: must be Foreground, Background or Orphan`);
+    throw invalidOptions(notSupported("propagationPolicy", policy, ["Foreground", "Background", "Orphan"]));
   }
   if (orphan !== undefined) return orphan ? "Orphan" : "Background";
   return orphansByDefault.has(`${groupVersion(definition)}/${definition.plural}`) ? "Orphan" : "Keep";

@@ -1,5 +1,13 @@
 /** Decides whether a PodDisruptionBudget allows the eviction of a pod. Pure. */
-import { forbidden, formatTime, isConditionTrue, setCondition, tooManyRequests } from "#api/index.ts";
+import {
+  ApiError,
+  findCondition,
+  forbidden,
+  formatTime,
+  isConditionTrue,
+  setCondition,
+  tooManyRequests,
+} from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 
@@ -33,9 +41,21 @@ export function spend(budget: PodDisruptionBudget, pod: Pod, nowMs: number): Pod
   }
   if (Object.keys(disruptedPods).length > disruptedPodsMax) {
     const resource = { group: "policy", resource: "poddisruptionbudgets" };
-    throw forbidden(resource, name, "DisruptedPods map too big - too many evictions not confirmed by PDB controller");
+    const message = "DisruptedPods map too big - too many evictions not confirmed by PDB controller";
+    const denial = forbidden(resource, name, message).status;
+    throw new ApiError({
+      ...denial,
+      details: { ...denial.details, causes: [{ reason: "DisruptionBudget", message }] },
+    });
   }
   if (disruptionsAllowed <= 0) {
+    const failure = findCondition(status.conditions, "DisruptionAllowed");
+    if (failure?.reason === "SyncFailed") {
+      throw refuse(
+        `The disruption budget ${name} does not allow evicting pods currently because it failed sync: ${failure.message}`,
+        0,
+      );
+    }
     const { desiredHealthy = 0, currentHealthy = 0 } = status;
     const message = `The disruption budget ${name} needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
     throw refuse(message, 0);
