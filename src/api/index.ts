@@ -41,7 +41,7 @@ export * from "./kinds/core/v1/pod/container-options.ts";
 export * from "./kinds/core/v1/pod/loopback.ts";
 export * from "./kinds/core/v1/service/annotations.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
-export { classOfResource, deviceResources } from "./kinds/core/v1/pod/device-resources.ts";
+export { classOfResource, deviceResources, extendedClaimAnnotation } from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
 export { runAsCommand, signalCommand } from "./kinds/core/v1/pod/exec-commands.ts";
 export { gracePeriodAnnotation, gracePeriodOverrideOf } from "./kinds/core/v1/pod/grace-period.ts";

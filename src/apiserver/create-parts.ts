@@ -121,7 +121,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
   const fieldOwners = new FieldOwners(versions, options.fieldTracking ?? "all");
   const { workerThread, largeBytesMin } = options;
   const offloader = new Offloader({ eventLoop, versions, fieldOwners, workerThread, largeBytesMin });
-  const quota = new QuotaLedger(storage, objects.resource({ group: "", resource: "resourcequotas" }));
+  const quota = new QuotaLedger(storage, objects);
   const lifecycles = lifecycleRules(options, cache, objects);
   const storeQuota = new StoreQuota({
     bytesMax: limits.storeBytesMax,

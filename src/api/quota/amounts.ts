@@ -44,8 +44,20 @@ export function subtractAmounts(left: Amounts, right: Amounts): Amounts {
   return difference;
 }
 
+export function maxAmounts(all: readonly Amounts[]): Amounts {
+  const most = new Map<string, Quantity>();
+  for (const [name, quantity] of all.flatMap((each) => [...each])) {
+    if (!most.has(name) || compareQuantities(quantity, most.get(name)!) > 0) most.set(name, quantity);
+  }
+  return most;
+}
+
 export function onlyNames(amounts: Amounts, names: { has(name: string): boolean }): Amounts {
   return new Map([...amounts].filter(([name]) => names.has(name)));
+}
+
+export function onlyPositive(amounts: Amounts): Amounts {
+  return new Map([...amounts].filter(([, { nanos }]) => nanos > 0n));
 }
 
 export function withoutZeros(amounts: Amounts): Amounts {

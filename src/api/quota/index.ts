@@ -2,31 +2,39 @@
  * ResourceQuota accounting: what an object uses, which quotas apply to it, and whether they are exceeded. The API
  * server uses it to admit writes, and the quota controller to recount usage.
  */
+import { equalJson } from "#lib/base/index.ts";
 import { qualifiedResource } from "../meta/status.ts";
-import { parseQuantity, tryParseQuantity, type Quantity } from "../meta/quantity.ts";
+import { parseQuantity, type Quantity, quantityFromValue, quantityValue } from "../meta/quantity.ts";
 import type { KubeObject } from "../meta/object.ts";
 import type { PersistentVolumeClaim, Pod, ResourceQuota, ResourceQuotaSpec, Service } from "../types/core.v1.ts";
-import type { ExactDeviceRequest, ResourceClaim } from "../types/resource.v1.ts";
+import type { ResourceClaim } from "../types/resource.v1.ts";
 import {
   addAmounts,
+  type Amounts,
   amountsText,
   exceedingNames,
+  maxAmounts,
   onlyNames,
+  onlyPositive,
   parseAmounts,
   subtractAmounts,
   withoutZeros,
-  type Amounts,
 } from "./amounts.ts";
-import { missingPodAmounts, podUsage } from "./pod-usage.ts";
+import { missingPodAmounts, podAmounts, podUsage } from "./pod-usage.ts";
 import { isInScope } from "./scopes.ts";
+import { deviceClassSuffix, deviceGroup, type DeviceLookup, deviceUsage } from "./device-usage.ts";
 
-export { addAmounts, formatAmounts, parseAmounts, type Amounts } from "./amounts.ts";
+export { addAmounts, formatAmounts, onlyPositive, parseAmounts, subtractAmounts, type Amounts } from "./amounts.ts";
+export type { DeviceLookup } from "./device-usage.ts";
 export { podAmounts } from "./pod-usage.ts";
+export { isInScope, scopesOf } from "./scopes.ts";
 
 export interface CountedObject {
   readonly group: string;
   readonly plural: string;
   readonly object: KubeObject;
+  /** Only ResourceClaims need this. */
+  readonly lookup?: DeviceLookup;
 }
 
 const one = parseQuantity(1);
@@ -44,7 +52,9 @@ export function usageOf(counted: CountedObject, nowMs: number): Amounts {
   const { group, plural, object } = counted;
   if (group === "" && plural === "pods") return podUsage(object as Pod, nowMs);
   const usage = new Map<string, Quantity>([[`count/${qualifiedResource({ group, resource: plural })}`, one]]);
-  if (group === deviceGroup && plural === "resourceclaims") addDevices(usage, object as ResourceClaim);
+  if (group === deviceGroup && plural === "resourceclaims") {
+    return addAmounts(usage, deviceUsage(object as ResourceClaim, counted.lookup, nowMs));
+  }
   if (group !== "") return usage;
   if (plainlyCounted.has(plural)) usage.set(plural, one);
   if (plural === "services") addService(usage, object as Service);
@@ -63,8 +73,10 @@ function addService(usage: Map<string, Quantity>, { spec }: Service): void {
 
 const storageClassSuffix = ".storageclass.storage.k8s.io";
 
-function addClaim(usage: Map<string, Quantity>, { metadata, spec }: PersistentVolumeClaim): void {
-  const storage = tryParseQuantity(spec?.resources?.requests?.["storage"] ?? "0");
+function addClaim(usage: Map<string, Quantity>, { metadata, spec, status }: PersistentVolumeClaim): void {
+  // A user can lower the request after an expansion has begun, but the volume may already be larger.
+  const size = maxAmounts([spec?.resources?.requests, status?.allocatedResources].map(parseAmounts)).get("storage");
+  const storage = size && quantityFromValue(quantityValue(size), size.format);
   const storageClass =
     metadata.annotations?.["volume.beta.kubernetes.io/storage-class"] ?? spec?.storageClassName ?? "";
   if (storage) usage.set("requests.storage", storage);
@@ -73,28 +85,11 @@ function addClaim(usage: Map<string, Quantity>, { metadata, spec }: PersistentVo
   if (storage) usage.set(`${storageClass}${storageClassSuffix}/requests.storage`, storage);
 }
 
-const deviceGroup = "resource.k8s.io";
-const deviceClassSuffix = `.deviceclass.${deviceGroup}/devices`;
-/** Maximum number of devices for the allocation mode All. */
-const devicesMax = 32;
-
-/** Counts devices by class. If a request has alternatives, the one with the most devices counts. */
-function addDevices(usage: Map<string, Quantity>, { spec }: ResourceClaim): void {
-  const totals = new Map<string, number>();
-  for (const { exactly, firstAvailable = [] } of spec?.devices?.requests ?? []) {
-    const options: readonly ExactDeviceRequest[] = exactly ? [exactly] : firstAvailable;
-    for (const [className, alike] of Map.groupBy(options, (each) => each.deviceClassName)) {
-      const counts = alike.map((each) => (each.allocationMode === "All" ? devicesMax : (each.count ?? 1)));
-      totals.set(className, (totals.get(className) ?? 0) + Math.max(...counts.map(Number)));
-    }
-  }
-  for (const [className, total] of totals) usage.set(`${className}${deviceClassSuffix}`, parseQuantity(total));
-}
-
 /** Returns whether objects of a kind can use the quota's resource `name`. */
 export function appliesToKind({ group, plural }: Omit<CountedObject, "object">, name: string): boolean {
   if (name === `count/${qualifiedResource({ group, resource: plural })}`) return true;
-  if (group === deviceGroup && plural === "resourceclaims") return name.endsWith(deviceClassSuffix);
+  if (group === deviceGroup && plural === "resourceclaims")
+    return name.endsWith(deviceClassSuffix) || isExtendedRequest(name);
   if (group !== "") return false;
   switch (plural) {
     case "pods":
@@ -111,8 +106,11 @@ export function appliesToKind({ group, plural }: Omit<CountedObject, "object">, 
 function isPodResource(name: string): boolean {
   const plain = name.replace(/^(requests|limits)\./, "");
   if (["cpu", "memory", "ephemeral-storage"].includes(plain) || plain.startsWith("hugepages-")) return true;
-  return name.startsWith("requests.") && plain.includes("/") && !plain.includes(`${storageClassSuffix}/`);
+  return isExtendedRequest(name);
 }
+
+const isExtendedRequest = (name: string): boolean =>
+  name.startsWith("requests.") && name.includes("/") && !name.includes(`${storageClassSuffix}/`);
 
 /** Returns the resource that `count/<name>` refers to. */
 export function countedResource(name: string): { readonly group: string; readonly plural: string } | undefined {
@@ -146,30 +144,45 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
   const hard = parseAmounts(status?.hard);
   const concerned = new Set([...hard.keys()].filter((name) => appliesToKind(counted, name)));
   if (concerned.size === 0) return { type: "notApplicable" };
-  if (old === undefined && counted.group === "" && counted.plural === "pods") {
-    const missing = missingPodAmounts(counted.object as Pod, concerned);
-    if (missing !== undefined) return { type: "refused", why: `failed quota: ${metadata.name}: ${missing}` };
-  }
   // An update that moves an object into the scope of the quota is charged like a new object.
   const charged = old && isInScope(spec ?? {}, { ...counted, object: old }) ? old : undefined;
-  const usage = usageOf(counted, nowMs);
-  const delta = charged ? subtractAmounts(usage, usageOf({ ...counted, object: charged }, nowMs)) : usage;
-  const requested = withoutZeros(onlyNames(delta, concerned));
-  if (requested.size === 0) return { type: "notApplicable" };
+  const pod = counted.group === "" && counted.plural === "pods" ? (counted.object as Pod) : undefined;
+  const setsPodAmounts = pod !== undefined && (charged === undefined || isResized(pod, charged as Pod));
+  const missing = setsPodAmounts ? missingPodAmounts(pod, concerned) : undefined;
+  if (missing !== undefined) return { type: "refused", why: `failed quota: ${metadata.name}: ${missing}` };
+  // An Infeasible condition is about the previous resize, and must not make this one free.
+  const usage = setsPodAmounts
+    ? podUsage({ ...pod, status: { ...pod.status, conditions: [] } }, nowMs)
+    : usageOf(counted, nowMs);
+  const delta = onlyNames(
+    charged ? subtractAmounts(usage, usageOf({ ...counted, object: charged }, nowMs)) : usage,
+    concerned,
+  );
+  // Resources that a status reports are already in use, so they are counted but never rejected.
+  const isEnforced = pod ? setsPodAmounts : !isClaimStatusUpdate(request);
+  const growing: Amounts = isEnforced ? onlyPositive(delta) : new Map();
   const used = parseAmounts(status?.used);
-  const unknown = [...requested.keys()].filter((name) => !used.has(name)).sort();
+  const unknown = [...growing.keys()].filter((name) => !used.has(name)).sort();
   if (unknown.length > 0) {
     return { type: "refused", why: `status unknown for quota: ${metadata.name}, resources: ${unknown.join(",")}` };
   }
+  const requested = withoutZeros(onlyNames(delta, used));
+  if (requested.size === 0) return { type: "notApplicable" };
   const next = addAmounts(used, requested);
-  const growing = new Set([...requested].flatMap(([name, { nanos }]) => (nanos > 0n ? [name] : [])));
   const exceeded = exceedingNames(onlyNames(next, growing), hard);
-  if (exceeded.size === 0 || isPodStatusUpdate(request)) return { type: "room", used: next };
+  if (exceeded.size === 0) return { type: "room", used: next };
   const text = (amounts: Amounts) => amountsText(onlyNames(amounts, exceeded));
   const why = `exceeded quota: ${metadata.name}, requested: ${text(requested)}, used: ${text(used)}, limited: ${text(hard)}`;
   return { type: "refused", why };
 }
 
-/** A kubelet's report of a pod's allocated resources is never rejected, because they are already in use. */
-const isPodStatusUpdate = ({ counted: { group, plural, object }, old }: QuotaRequest): boolean =>
-  group === "" && plural === "pods" && old !== undefined && old.metadata.generation === object.metadata.generation;
+const isResized = (pod: Pod, old: Pod): boolean =>
+  pod.spec !== old.spec &&
+  (["requests", "limits"] as const).some(
+    (kind) => amountsText(podAmounts(pod, kind)) !== amountsText(podAmounts(old, kind)),
+  );
+
+const isClaimStatusUpdate = ({ counted: { plural, object }, old }: QuotaRequest): boolean =>
+  plural === "persistentvolumeclaims" &&
+  old !== undefined &&
+  !equalJson((object as PersistentVolumeClaim).status, (old as PersistentVolumeClaim).status);

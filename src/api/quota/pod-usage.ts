@@ -1,10 +1,10 @@
 /** What a pod uses of a ResourceQuota, and which requests and limits a quota requires. */
-import { withHeldResources } from "../kinds/core/v1/pod/held-resources.ts";
-import { aggregateResources, type ResourceList } from "../kinds/core/v1/pod/resources.ts";
-import { addQuantities, parseQuantity, zeroQuantity, type Quantity } from "../meta/quantity.ts";
+import { isDeviceResource } from "../kinds/core/v1/pod/device-resources.ts";
+import { aggregateResources, hasPodLevelResources, type ResourceList } from "../kinds/core/v1/pod/resources.ts";
+import { parseQuantity, type Quantity } from "../meta/quantity.ts";
 import { parseTime } from "../meta/time.ts";
-import type { Container, Pod } from "../types/core.v1.ts";
-import { addAmounts, parseAmounts, type Amounts } from "./amounts.ts";
+import type { Container, ContainerStatus, Pod, PodSpec } from "../types/core.v1.ts";
+import { addAmounts, type Amounts, maxAmounts, onlyNames, parseAmounts, withoutZeros } from "./amounts.ts";
 
 const one = parseQuantity(1);
 const compute = ["cpu", "memory", "ephemeral-storage"];
@@ -14,8 +14,32 @@ export function podUsage(pod: Pod, nowMs: number): Amounts {
   const usage = new Map([["count/pods", one]]);
   if (hasEnded(pod, nowMs)) return usage;
   usage.set("pods", one);
-  const held = { ...pod, spec: withHeldResources(pod) };
-  return addAmounts(usage, named(podAmounts(held, "requests"), podAmounts(held, "limits")));
+  return addAmounts(usage, named(heldAmounts(pod, "requests"), heldAmounts(pod, "limits")));
+}
+
+type AmountKind = "requests" | "limits";
+
+/**
+ * During a resize, a pod holds the largest of its desired, allocated and actual totals. Comparing totals makes it free
+ * to move resources between containers.
+ */
+function heldAmounts({ spec, status }: Pod, kind: AmountKind): Amounts {
+  if (spec === undefined) return new Map();
+  const isInfeasible = status?.conditions?.some(
+    ({ type, reason }) => type === "PodResizePending" && reason === "Infeasible",
+  );
+  const statuses = new Map(
+    [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((each) => [each.name, each]),
+  );
+  const total = (reported: (of?: ContainerStatus) => ResourceList | undefined) =>
+    aggregateResources(
+      spec,
+      ({ name, resources }) => reported(statuses.get(name)) ?? (isInfeasible ? undefined : resources?.[kind]),
+    );
+  const desired = () => undefined;
+  const allocated = (of?: ContainerStatus) => (kind === "requests" ? of?.allocatedResources : undefined);
+  const actual = (of?: ContainerStatus) => of?.resources?.[kind] ?? allocated(of);
+  return withPodLevel(spec, kind, maxAmounts([desired, allocated, actual].map(total)));
 }
 
 function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
@@ -26,16 +50,20 @@ function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
 }
 
 /** Returns the pod-level resources or the sum over containers, plus the RuntimeClass overhead. */
-export function podAmounts({ spec }: Pod, kind: "requests" | "limits"): Amounts {
+export function podAmounts({ spec }: Pod, kind: AmountKind): Amounts {
   if (spec === undefined) return new Map();
-  const own = new Map<string, Quantity>(aggregateResources(spec, (container) => container.resources?.[kind]));
-  for (const [name, quantity] of parseAmounts(spec.resources?.[kind])) own.set(name, quantity);
-  const overhead = parseAmounts(spec.overhead);
-  if (kind === "requests") return addAmounts(own, overhead);
-  // The overhead counts only for resources that have a limit.
-  return new Map(
-    [...own].map(([name, quantity]) => [name, addQuantities(quantity, overhead.get(name) ?? zeroQuantity)]),
+  return withPodLevel(
+    spec,
+    kind,
+    aggregateResources(spec, (container) => container.resources?.[kind]),
   );
+}
+
+function withPodLevel(spec: PodSpec, kind: AmountKind, ofContainers: Amounts): Amounts {
+  const own = new Map([...ofContainers, ...parseAmounts(spec.resources?.[kind])]);
+  const overhead = parseAmounts(spec.overhead);
+  // The overhead raises only the limits that the pod has.
+  return addAmounts(own, kind === "requests" ? overhead : onlyNames(overhead, withoutZeros(own)));
 }
 
 /** Converts to quota resource names: `cpu` and `requests.cpu` for requests, `limits.cpu` for limits. */
@@ -43,7 +71,7 @@ function named(requests: Amounts, limits: Amounts): Amounts {
   const usage = new Map<string, Quantity>();
   for (const [name, quantity] of requests) {
     if (compute.includes(name) || name.startsWith("hugepages-")) usage.set(name, quantity);
-    if (compute.includes(name) || name.startsWith("hugepages-") || name.includes("/")) {
+    if (compute.includes(name) || name.startsWith("hugepages-") || isDeviceResource(name)) {
       usage.set(`requests.${name}`, quantity);
     }
   }
@@ -51,7 +79,7 @@ function named(requests: Amounts, limits: Amounts): Amounts {
   return usage;
 }
 
-/** If a quota limits one of these, each container must specify it. */
+/** If a quota limits one of these, each container must specify it, unless the pod has pod-level resources. */
 const requiredAmounts: ReadonlySet<string> = new Set([
   "cpu",
   "memory",
@@ -63,18 +91,14 @@ const requiredAmounts: ReadonlySet<string> = new Set([
 
 /** Returns the error for containers that do not specify required amounts, or undefined if there are none. */
 export function missingPodAmounts({ spec }: Pod, limited: Iterable<string>): string | undefined {
+  if (spec !== undefined && hasPodLevelResources(spec)) return undefined;
   const wanted = [...limited].filter((name) => requiredAmounts.has(name)).sort();
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];
   const texts = wanted.flatMap((name) => {
-    if (isSetOnPod(spec?.resources, name)) return [];
     const silent = containers.filter((container) => !namedIn(container).has(name)).map(({ name: own }) => own);
     return silent.length === 0 ? [] : [`${name} for: ${[...new Set(silent)].sort().join(",")}`];
   });
   return texts.length === 0 ? undefined : `must specify ${texts.join("; ")}`;
-}
-
-function isSetOnPod(resources: { requests?: ResourceList; limits?: ResourceList } | undefined, name: string): boolean {
-  return resources !== undefined && namedIn({ resources }).has(name);
 }
 
 function namedIn({ resources }: Pick<Container, "resources">): Amounts {

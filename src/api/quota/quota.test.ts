@@ -17,10 +17,10 @@ const service = (spec: object): CountedObject => ({
   plural: "services",
   object: { metadata: { name: "s" }, spec } as Service,
 });
-const claim = (spec: object): CountedObject => ({
+const claim = (spec: object, status?: object): CountedObject => ({
   group: "",
   plural: "persistentvolumeclaims",
-  object: { metadata: { name: "v" }, spec } as PersistentVolumeClaim,
+  object: { metadata: { name: "v" }, spec, status } as PersistentVolumeClaim,
 });
 /** Returns a ResourceClaim with one request per argument. A request with several options uses `firstAvailable`. */
 const devices = (...requests: readonly (readonly object[])[]): CountedObject => ({
@@ -35,6 +35,14 @@ const devices = (...requests: readonly (readonly object[])[]): CountedObject => 
     },
   } as ResourceClaim,
 });
+/** Returns a pod with one container per desired amount of CPU. */
+const resizing = (desired: string[], actual: string[], reason?: string) => {
+  const containers = (amounts: string[]) =>
+    amounts.map((cpu, index) => ({ name: `c${index}`, resources: { requests: { cpu } } }));
+  const status = { containerStatuses: containers(actual), conditions: [{ type: "PodResizePending", reason }] };
+  return pod({ containers: containers(desired) }, { status });
+};
+const oneByte = { resources: { requests: { storage: "1" } } };
 const ports = [{ port: 1 }, { port: 2, nodePort: 30002 }];
 
 describe("usage", () => {
@@ -197,6 +205,53 @@ describe("a quota", () => {
     ],
     ["that was not counted yet", ask(quota({ pods: "2" }, {}), pod()), "status unknown for quota: q, resources: pods"],
     ["for other kinds", ask(quota({ services: "1" }, { services: "1" }), pod()), "notApplicable"],
+    [
+      "accepts a pod with any pod-level amount",
+      ask(
+        quota({ cpu: "1", "limits.memory": "1" }, { cpu: "0", "limits.memory": "0" }),
+        pod({ resources: { requests: { cpu: "1" } } }),
+      ),
+      { cpu: "1", "limits.memory": "0" },
+    ],
+    [
+      "requires amounts of a pod that enters its scope",
+      ask(quota({ cpu: "1" }, { cpu: "0" }, { scopes: ["Terminating"] }), pod({ activeDeadlineSeconds: 1 }), pod()),
+      "failed quota: q: must specify cpu for: c",
+    ],
+    [
+      "that was not counted yet lets a pod finish",
+      ask(quota({ pods: "2" }, {}), pod({}, { status: { phase: "Failed" } }), pod()),
+      "notApplicable",
+    ],
+    [
+      "that is full allows opposite resizes",
+      ask(quota({ cpu: "3" }, { cpu: "3" }), resizing(["2", "1"], ["1", "2"]), resizing(["1", "2"], ["1", "2"])),
+      "notApplicable",
+    ],
+    [
+      "is not charged for an infeasible resize",
+      ask(quota({ cpu: "9" }, { cpu: "9" }), resizing(["9"], ["1"], "Infeasible"), resizing(["9"], ["1"])),
+      { cpu: "1" },
+    ],
+    [
+      "is charged for the resize after an infeasible one",
+      ask(
+        quota({ cpu: "2" }, { cpu: "1" }),
+        resizing(["3"], ["1"], "Infeasible"),
+        resizing(["9"], ["1"], "Infeasible"),
+      ),
+      expect.stringContaining("exceeded quota"),
+    ],
+    [
+      "that is full still counts allocated storage, in whole bytes",
+      ask(
+        quota({ "requests.storage": "1" }, { "requests.storage": "1" }),
+        claim(oneByte, { allocatedResources: { storage: "2500m" } }),
+        claim(oneByte),
+      ),
+      { "requests.storage": "3" },
+    ],
+
     ["without a status", ask({ metadata: { name: "q" }, spec: { hard: { pods: "0" } } }, pod()), "notApplicable"],
     [
       "of node ports that a service gets by an update",
@@ -224,4 +279,37 @@ describe("a quota", () => {
   ])("%s", (_, answer, expected) => {
     expect(answer).toEqual(expected as never);
   });
+});
+
+test.each([
+  ["In", claim({}, { modifyVolumeStatus: { targetVolumeAttributesClassName: "fast" } }), 1],
+  ["NotIn", claim({ volumeAttributesClassName: "fast" }), 0],
+  ["DoesNotExist", claim({ volumeAttributesClassName: "fast" }), 0],
+  ["DoesNotExist", claim({}), 1],
+] as const)("the operator %s considers exactly the attribute classes that a PVC names", (operator, counted, count) => {
+  const matchExpressions = [{ scopeName: "VolumeAttributesClass" as const, operator, values: ["fast"] }];
+  expect(
+    usageIn({ hard: { persistentvolumeclaims: "1" }, scopeSelector: { matchExpressions } }, counted, nowMs).size,
+  ).toBe(count);
+});
+
+test("devices count as their class's extended resource, unless their pod has paid for them", () => {
+  const owner = pod(asking({ "a.b/gpu": "2" }), { metadata: { name: "p", uid: "u" } }).object as Pod;
+  const counted = devices([{ deviceClassName: "gpu", count: 3 }]);
+  const generated = {
+    annotations: { "resource.kubernetes.io/extended-resource-claim": "true" },
+    ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "p", uid: "u", controller: true }],
+  };
+  const claims = [{ name: "a" }, { name: "b", ...generated }, { name: "c", ...generated }].map(
+    (metadata) => ({ ...counted.object, metadata }) as ResourceClaim,
+  );
+  const lookup = {
+    classes: () => [{ metadata: { name: "gpu" }, spec: { extendedResourceName: "a.b/gpu" } }],
+    claims: () => claims,
+    pod: () => owner,
+  };
+  const used = claims.map(
+    (object) => formatAmounts(usageOf({ ...counted, object, lookup }, nowMs))["requests.a.b/gpu"],
+  );
+  expect(used).toEqual(["3", "1", "3"]);
 });

@@ -11,17 +11,20 @@ import type { KubeObject } from "../meta/object.ts";
 /** A quota with scopes applies only to pods and PersistentVolumeClaims. */
 export function isInScope(
   spec: ResourceQuotaSpec,
-  of: { readonly plural: string; readonly object: KubeObject },
+  of: { readonly group: string; readonly plural: string; readonly object: KubeObject },
 ): boolean {
-  const requirements: readonly ScopedResourceSelectorRequirement[] = [
-    ...(spec.scopes ?? []).map((scopeName) => ({ scopeName, operator: "Exists" as const })),
-    ...(spec.scopeSelector?.matchExpressions ?? []),
-  ];
+  const requirements = scopesOf(spec);
   if (requirements.length === 0) return true;
+  if (of.group !== "") return false;
   if (of.plural === "pods") return requirements.every((each) => podMatches(of.object as Pod, each));
   if (of.plural !== "persistentvolumeclaims") return false;
   return requirements.every((each) => claimMatches(of.object as PersistentVolumeClaim, each));
 }
+
+export const scopesOf = (spec: ResourceQuotaSpec): ScopedResourceSelectorRequirement[] => [
+  ...(spec.scopes ?? []).map((scopeName) => ({ scopeName, operator: "Exists" as const })),
+  ...(spec.scopeSelector?.matchExpressions ?? []),
+];
 
 function podMatches({ spec = { containers: [] } }: Pod, requirement: ScopedResourceSelectorRequirement): boolean {
   switch (requirement.scopeName) {
@@ -49,8 +52,12 @@ function claimMatches(
   requirement: ScopedResourceSelectorRequirement,
 ): boolean {
   if (requirement.scopeName !== "VolumeAttributesClass") return false;
-  const names = [spec?.volumeAttributesClassName, status?.currentVolumeAttributesClassName];
-  return names.some((name) => selects(requirement, name));
+  const names = [
+    spec?.volumeAttributesClassName,
+    status?.currentVolumeAttributesClassName,
+    status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
+  ].filter(Boolean);
+  return names.length === 0 ? selects(requirement) : names.some((name) => selects(requirement, name));
 }
 
 function selects({ operator, values = [] }: ScopedResourceSelectorRequirement, name = ""): boolean {

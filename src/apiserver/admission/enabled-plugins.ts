@@ -1,16 +1,13 @@
 /** Determines which admission plugins the flags enable. Pure. */
 import type { AdmissionPlugin, AdmissionSettings } from "./plugin.ts";
 
-/** Upstream plugins that are always enabled, because the registry performs their checks. */
-const inRegistry: readonly string[] = ["ResourceQuota"];
-
 /** Returns the enabled plugins. Throws if a flag names an unknown plugin. */
 export function enabledPlugins(
   all: readonly AdmissionPlugin[],
   { enable, disable }: Pick<AdmissionSettings, "enable" | "disable">,
 ): readonly AdmissionPlugin[] {
-  const required = [...all.filter(({ isRequired }) => isRequired).map(({ name }) => name), ...inRegistry];
-  const known = [...all.map(({ name }) => name), ...inRegistry];
+  const required = all.filter(({ isRequired }) => isRequired).map(({ name }) => name);
+  const known = all.map(({ name }) => name);
   for (const name of [...enable, ...disable]) {
     if (!known.includes(name)) throw new Error(`there is no admission plugin ${name}; known are ${known.join(", ")}`);
   }

@@ -30,6 +30,7 @@ import { podTopologyLabels } from "./plugins/pod-topology-labels.ts";
 import { priority } from "./plugins/priority.ts";
 import { rbacEscalation } from "./plugins/rbac-escalation.ts";
 import { replaceBeforeEviction } from "./plugins/replace-before-eviction.ts";
+import { resourceQuota } from "./plugins/resource-quota.ts";
 import { runtimeClass } from "./plugins/runtime-class.ts";
 import { serviceAccount } from "./plugins/service-account.ts";
 import { storageObjectInUseProtection } from "./plugins/storage-object-in-use-protection.ts";
@@ -86,6 +87,7 @@ export function allPlugins(
     mutatingWebhooks(context),
     validatingPolicies(context),
     validatingWebhooks(context),
+    resourceQuota(context),
   ];
 }
 

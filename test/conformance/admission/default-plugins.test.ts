@@ -10,7 +10,6 @@ import upstream from "../../testdata/upstream.json";
 const absent: Readonly<Record<string, string>> = {
   NodeDeclaredFeatureValidator: "all kubelets of kubun declare the same features",
   PodGroupProtection: "upstream has PodGroups off by default; here a PodGroup can be deleted while pods belong to it",
-  ResourceQuota: "quotas are charged in the transaction that writes the object (apiserver/registry/quota.ts)",
 };
 
 /** Plugins that only kubun enables by default, with the reason. */

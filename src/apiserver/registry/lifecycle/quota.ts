@@ -1,17 +1,26 @@
 /**
  * Charges ResourceQuotas. The transaction that writes an object also adds its usage to the namespace's quotas, so
- * `status.used` is exact at every revision. Only the quota controller lowers `status.used`. On this server, writes in
+ * `status.used` is exact at every revision. Only the quota controller subtracts deletions. On this server, writes in
  * one namespace are serialized. A concurrent write on another server causes a conflict.
  */
-import { checkQuota, forbidden, formatAmounts, type KubeObject, type ResourceDefinition } from "#api/index.ts";
-import type { ResourceQuota } from "#api/types/core.v1.ts";
+import {
+  checkQuota,
+  type DeviceLookup,
+  forbidden,
+  formatAmounts,
+  type KubeObject,
+  type ResourceDefinition,
+} from "#api/index.ts";
+import type { Pod, ResourceQuota } from "#api/types/core.v1.ts";
 import { KeyedLock } from "#lib/base/index.ts";
 import type { Compare, KeyValue, Op, Storage } from "#store/mvcc/index.ts";
+import type { DeviceClass, ResourceClaim } from "#api/types/resource.v1.ts";
 import type { ResourceCache } from "../../cache/resource-cache.ts";
 import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, prefixEnd } from "../keys.ts";
 import { noReservation, type Reservation } from "./rules.ts";
 import { decodeStored, encodeStored } from "../stored.ts";
+import type { CachedObjects } from "../../cache/cached-objects.ts";
 
 export interface QuotaWrite {
   readonly definition: ResourceDefinition;
@@ -23,14 +32,16 @@ export interface QuotaWrite {
 
 export class QuotaLedger {
   readonly #storage: Storage;
+  readonly #objects: CachedObjects;
+  /** Undefined if ResourceQuotas are not served. */
   readonly #quotas: ResourceCache | undefined;
   /** One lock per namespace. */
   readonly #locks = new KeyedLock();
 
-  /** `quotas` is undefined if ResourceQuotas are not served. */
-  constructor(storage: Storage, quotas: ResourceCache | undefined) {
+  constructor(storage: Storage, objects: CachedObjects) {
     this.#storage = storage;
-    this.#quotas = quotas;
+    this.#objects = objects;
+    this.#quotas = objects.resource({ group: "", resource: "resourcequotas" });
   }
 
   /** Rejects with Forbidden if a quota would be exceeded. */
@@ -48,7 +59,7 @@ export class QuotaLedger {
 
   #isCharged({ definition, old }: QuotaWrite, namespace: string): boolean {
     if (this.#quotas === undefined || this.#quotas.size === 0 || namespace === "") return false;
-    if (definition.plural === "events") return false;
+    if (definition.plural === "events" && !definition.custom) return false;
     const isUpdateCounted = definition.group === "" && countedOnUpdate.has(definition.plural);
     if (old !== undefined && !isUpdateCounted) return false;
     return this.#quotas.list(namespace).length > 0;
@@ -57,11 +68,12 @@ export class QuotaLedger {
   async #charge(write: QuotaWrite, namespace: string): Promise<Omit<Reservation, "release">> {
     const { definition, object, old, nowMs } = write;
     const { group, plural } = definition;
+    const lookup = deviceLookup(this.#objects, namespace);
     const guards: Compare[] = [];
     const ops: Op[] = [];
     for (const kv of await this.#read(namespace)) {
       const quota = decodeStored({ value: kv.value, revision: kv.modRevision }) as ResourceQuota;
-      const answer = checkQuota(quota, { counted: { group, plural, object }, old, nowMs });
+      const answer = checkQuota(quota, { counted: { group, plural, object, lookup }, old, nowMs });
       if (answer.type === "refused")
         throw forbidden({ group, resource: plural }, object.metadata.name ?? "", answer.why);
       if (answer.type === "notApplicable") continue;
@@ -78,6 +90,13 @@ export class QuotaLedger {
     return (await mapStorageErrors({ group: "", resource: "resourcequotas" }, "list", range)).kvs;
   }
 }
+
+export const deviceLookup = (objects: Pick<CachedObjects, "get" | "list">, namespace: string): DeviceLookup => ({
+  classes: () => objects.list({ group: "resource.k8s.io", resource: "deviceclasses" }, "") as readonly DeviceClass[],
+  claims: () =>
+    objects.list({ group: "resource.k8s.io", resource: "resourceclaims" }, namespace) as readonly ResourceClaim[],
+  pod: (name) => objects.get({ group: "", resource: "pods" }, { namespace, name }) as Pod | undefined,
+});
 
 /** Resources whose usage an update can increase. */
 const countedOnUpdate: ReadonlySet<string> = new Set(["persistentvolumeclaims", "pods", "services"]);

@@ -3,13 +3,13 @@
  * declares the resource name and no node advertises it. Upstream's scheduler creates these claims itself. In kubun they
  * exist before the pod is scheduled.
  */
-import { classOfResource, deviceResources, isControlledBy, keyOf } from "#api/index.ts";
+import { classOfResource, deviceResources, extendedClaimAnnotation, isControlledBy, keyOf } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
 import { resourceClaimController } from "./controller.ts";
-import { extendedClaimAnnotation, planExtendedClaim } from "./extended-plan.ts";
+import { planExtendedClaim } from "./extended-plan.ts";
 import { isPodDone } from "./plan.ts";
 
 const { pods: podResource, nodes: nodeResource, resourceClaims, deviceClasses } = resourceReferences;

@@ -4,7 +4,7 @@
  * the count only if the quota is unchanged. A concurrent creation changes the quota, so the count never misses that
  * object.
  */
-import { keyOf, type CountedObject, type KubeObject } from "#api/index.ts";
+import { type CountedObject, type DeviceLookup, keyOf, type KubeObject } from "#api/index.ts";
 import type { ResourceQuota } from "#api/types/core.v1.ts";
 import {
   type DiscoveredResource,
@@ -13,18 +13,20 @@ import {
   type ReconcileResult,
   type ResourceReference,
 } from "#api/client/index.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import {
-  eventPermission,
-  watch,
   type ControllerContext,
   type ControllerDescriptor,
   type ControllerParts,
+  eventPermission,
+  watch,
   type Watch,
+  watchChanges,
 } from "../controller.ts";
 import { byNamespace, namespaceIndex, watchEnds } from "../shared/pods.ts";
 import { preferredOnly } from "../shared/served-kinds.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
-import { countsKind, isOutdated, kindsOf, plannedStatus, type CountedKind } from "./plan.ts";
+import { type CountedKind, countsKind, isOutdated, kindsOf, needsRecount, plannedStatus } from "./plan.ts";
 
 const { pods: podResource, resourceQuotas: quotaResource } = resourceReferences;
 
@@ -64,14 +66,30 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     if (quota === undefined) return;
     const objects: CountedObject[] = [];
     const discover = discovery();
+    const failures = new Map<CountedKind, unknown>();
     for (const kind of kindsOf(quota)) {
-      for (const object of await objectsOf(kind, namespace, discover)) objects.push({ ...kind, object });
+      try {
+        const listed = await objectsOf(kind, namespace, discover);
+        const lookup =
+          kind.plural === "resourceclaims" ? await deviceLookup(namespace, listed as ResourceClaim[]) : undefined;
+        for (const object of listed) objects.push({ ...kind, object, lookup });
+      } catch (error) {
+        // The status must be written anyway, because the API server enforces only the limits in `status.hard`.
+        failures.set(kind, error);
+      }
     }
-    const status = plannedStatus(quota, objects, world.clock.now());
-    if (status === undefined) return { requeueAfterMs: recountAfterMs };
-    const written = await unlessChanged(client.update(quotaResource, { ...quota, status }, { subresource: "status" }));
+    const status = plannedStatus(quota, objects, world.clock.now(), [...failures.keys()]);
+    const isCurrent =
+      status === undefined ||
+      (await unlessChanged(client.update(quotaResource, { ...quota, status }, { subresource: "status" })));
+    if (failures.size > 0) throw failures.values().next().value;
     // A conflict means that an object was created concurrently and may be missing from this count, so recount now.
-    return { requeueAfterMs: written ? recountAfterMs : 0 };
+    return { requeueAfterMs: isCurrent ? recountAfterMs : 0 };
+  }
+
+  async function deviceLookup(namespace: string, claims: readonly ResourceClaim[]): Promise<DeviceLookup> {
+    const classes = claims.length === 0 ? [] : (await client.list(resourceReferences.deviceClasses, {})).items;
+    return { classes: () => classes, claims: () => claims, pod: (name) => pods.get(`${namespace}/${name}`) };
   }
 
   async function objectsOf(kind: CountedKind, namespace: string, discover: Discover): Promise<readonly KubeObject[]> {
@@ -136,6 +154,10 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     watches: [
       watch(quotas, (quota) => (isOutdated(quota) ? [keyOf(quota)] : [])),
       watchEnds(pods, ({ metadata }) => keysIn(metadata.namespace)),
+      watchChanges(pods, (change, add) => {
+        if (change.type !== "updated" || !needsRecount(change.old, change.object)) return;
+        for (const key of keysIn(change.object.metadata.namespace)) add(key);
+      }),
       { synced: Promise.all([quotas.synced, kinds.ready]).then(() => undefined), start },
     ],
     reconcile,

@@ -10,7 +10,7 @@ import {
   type Amounts,
   type CountedObject,
 } from "#api/index.ts";
-import type { ResourceQuota, ResourceQuotaStatus } from "#api/types/core.v1.ts";
+import type { Pod, ResourceQuota, ResourceQuotaStatus } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 
 export interface CountedKind {
@@ -43,16 +43,19 @@ export function countsKind({ spec }: ResourceQuota, kind: CountedKind): boolean 
   return Object.keys(spec?.hard ?? {}).some((name) => appliesToKind(kind, name));
 }
 
-/** Returns undefined if the status is up to date. */
+/** Returns undefined if the status is up to date. The resources of `unlisted` kinds keep their previous usage, if any. */
 export function plannedStatus(
   { spec, status }: ResourceQuota,
   objects: readonly CountedObject[],
   nowMs: number,
+  unlisted: readonly CountedKind[] = [],
 ): ResourceQuotaStatus | undefined {
   const hard = spec?.hard ?? {};
   const nothing: Amounts = parseAmounts(Object.fromEntries(Object.keys(hard).map((name) => [name, "0"])));
   const used = objects.reduce((sum, counted) => addAmounts(sum, usageIn(spec, counted, nowMs)), nothing);
-  const next = { hard, used: formatAmounts(used) };
+  const isUnknown = (name: string) => unlisted.some((kind) => appliesToKind(kind, name));
+  const kept = [...parseAmounts(status?.used)].filter(([name]) => used.has(name) && isUnknown(name));
+  const next = { hard, used: formatAmounts(new Map([...kept, ...[...used].filter(([name]) => !isUnknown(name))])) };
   return semanticallyEqual(next, { hard: status?.hard, used: status?.used }) ? undefined : next;
 }
 
@@ -60,4 +63,15 @@ export function plannedStatus(
 export function isOutdated({ spec, status }: ResourceQuota): boolean {
   const names = Object.keys(spec?.hard ?? {});
   return !semanticallyEqual(spec?.hard, status?.hard) || names.some((name) => getKey(status?.used, name) === undefined);
+}
+
+/**
+ * Reports whether the API server's count may be too high after this update: a deadline moves the pod out of the
+ * NotTerminating scope, and the resize after an infeasible one is charged again when the kubelet accepts it.
+ */
+export function needsRecount(old: Pod, next: Pod): boolean {
+  const isInfeasible = ({ status }: Pod) => status?.conditions?.some(({ reason }) => reason === "Infeasible") ?? false;
+  return (
+    old.spec?.activeDeadlineSeconds !== next.spec?.activeDeadlineSeconds || (isInfeasible(old) && !isInfeasible(next))
+  );
 }

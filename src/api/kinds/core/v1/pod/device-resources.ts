@@ -7,7 +7,10 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { aggregateRequests, isHugePages, isNativeResource } from "./resources.ts";
 
 /** The resource name of a DeviceClass without `extendedResourceName` has this prefix. */
-const classPrefix = "deviceclass.resource.kubernetes.io/";
+export const classPrefix = "deviceclass.resource.kubernetes.io/";
+
+/** Marks the ResourceClaim that was created for a pod's extended resources. */
+export const extendedClaimAnnotation = "resource.kubernetes.io/extended-resource-claim";
 
 /** Returns the extended resources that the pod requests and that are not in its claim yet. */
 export function deviceResources({ spec, status }: Pod): readonly string[] {
@@ -21,7 +24,7 @@ export function deviceResources({ spec, status }: Pod): readonly string[] {
 
 const none: readonly string[] = [];
 
-const isDeviceResource = (name: string): boolean =>
+export const isDeviceResource = (name: string): boolean =>
   name.startsWith(classPrefix) || (!isNativeResource(name) && !isHugePages(name));
 
 /** Returns the DeviceClass that provides an extended resource. If several do, the newest wins, as upstream. */
