@@ -196,9 +196,10 @@ function nodeAuthorizer(objects: CachedObjects, references: readonly NodeReferen
   const volumes = objects.resource({ group: "", resource: "persistentvolumes" });
   const attachments = objects.resource({ group: "storage.k8s.io", resource: "volumeattachments" });
   const slices = objects.resource({ group: "resource.k8s.io", resource: "resourceslices" });
+  const certificateRequests = objects.resource({ group: "certificates.k8s.io", resource: "podcertificaterequests" });
   const checks = references.map((create) => create((of, namespace) => objects.list(of, namespace)));
   const isReferenced: IsReferenced = (data) => checks.some((check) => check(data));
-  const relations = { podDefinition, pods, claims, volumes, attachments, slices };
+  const relations = { podDefinition, pods, claims, volumes, attachments, slices, certificateRequests };
   return [createNodeAuthorizer(followNodeRelations(relations)), createProxyAuthorizer(isReferenced)];
 }
 

@@ -113,7 +113,7 @@ test.each(["x:system:serviceaccount:shop:web", "system:serviceaccount:shop:web:x
 
 test.each<[Record<string, string>, string[]]>([
   [{ user: "system:anonymous" }, ["system:unauthenticated"]],
-  [{ user: "system:anonymous", group: "a" }, ["a"]],
+  [{ user: "system:anonymous", group: "a" }, ["a", "system:unauthenticated"]],
   [{ user: "system:serviceaccount:shop:web", group: "a" }, ["a", "system:authenticated"]],
   [{ user: "bob", group: "system:authenticated" }, ["system:authenticated"]],
   [{ user: "bob", group: "system:unauthenticated" }, ["system:unauthenticated"]],

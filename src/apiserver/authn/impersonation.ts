@@ -86,7 +86,7 @@ function permissionsFor({ username, uid, groups, extra }: Wanted): readonly Attr
 
 /** Adds `system:authenticated`, and the groups of service accounts when no groups are given. */
 function allGroups({ username, groups }: Wanted): readonly string[] {
-  if (username === anonymous.username) return groups.length > 0 ? groups : anonymous.groups;
+  if (username === anonymous.username) return [...new Set([...groups, ...anonymous.groups])];
   const account = groups.length === 0 ? serviceAccount(username) : undefined;
   const own = account ? ["system:serviceaccounts", `system:serviceaccounts:${account.namespace}`] : groups;
   const isComplete = own.includes("system:authenticated") || own.includes("system:unauthenticated");

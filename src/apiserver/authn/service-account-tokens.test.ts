@@ -34,6 +34,7 @@ function start(pair: KeyPair = newPair()) {
     ["nodes//n1", "n"],
   ]);
   const deleted = new Map<string, string>();
+  const labels: Record<string, string> = {};
   const secretFields = { type: "Opaque", data: { token: "" } };
   const tokens = new ServiceAccountTokens({
     world,
@@ -43,7 +44,7 @@ function start(pair: KeyPair = newPair()) {
       const uid = uids.get(`${plural}/${namespace}/${name}`);
       return uid === undefined
         ? undefined
-        : { metadata: { uid, deletionTimestamp: deleted.get(plural) }, ...secretFields };
+        : { metadata: { uid, labels, deletionTimestamp: deleted.get(plural) }, ...secretFields };
     },
   });
   const issue = (claims: Partial<TokenClaims> = {}, nowMs = 100_000) =>
@@ -53,6 +54,7 @@ function start(pair: KeyPair = newPair()) {
     keys,
     signature,
     uids,
+    labels,
     deleted,
     secretFields,
     tokens,
@@ -83,15 +85,15 @@ test("a pod's token names its account, pod and node", () => {
   });
 });
 
-test("a token is valid from ten seconds before it was issued until it expires, for its audiences", async () => {
+test("a token is valid from a minute before it was issued until it expires, for its audiences", async () => {
   const { world, issue, review } = start();
   expect(() => review(issue({ audiences: ["x"] }).token)).toThrow(
     rejection('token audiences ["x"] is invalid for the target audiences ["api","vault"]'),
   );
-  expect(() => review(issue({}, 111_000).token)).toThrow(rejection("not valid yet"));
-  const { token } = issue({}, 110_000);
+  expect(() => review(issue({}, 161_000).token)).toThrow(rejection("not valid yet"));
+  const { token } = issue({}, 160_000);
   expect(review(token)).toBeDefined();
-  await world.advance(69_999);
+  await world.advance(119_999);
   expect(review(token)).toBeDefined();
   await world.advance(1);
   expect(() => review(token)).toThrow(rejection("has expired"));
@@ -244,4 +246,12 @@ test("only an automounted token lasts a year, and is marked as stale after an ho
     key: "authentication.k8s.io/stale-token",
     value: "subject: system:serviceaccount:shop:web, seconds after warning threshold: 5",
   });
+});
+
+test("a legacy token is rejected while its Secret is labeled as invalid", () => {
+  const { labels, secretFields, issue, review } = start();
+  const { token } = issue({ secret, expirationSeconds: 2 ** 32 });
+  Object.assign(secretFields, { type: "kubernetes.io/service-account-token", data: { token: btoa(token) } });
+  labels["kubernetes.io/legacy-token-invalid-since"] = "2026-01-01";
+  expect(() => review(token)).toThrow(rejection("invalidated"));
 });

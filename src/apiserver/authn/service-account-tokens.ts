@@ -194,13 +194,14 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 }
 
-const clockSkewSeconds = 10;
+const clockSkewSeconds = 60;
 
 /**
  * A legacy token is revoked by removing it from its Secret. A key rotation replaces it too, with a token that has
  * another header. In that case, clients may use the old token until the old key is dropped.
  */
-function holdsToken({ data }: Secret, token: string): boolean {
+function holdsToken({ metadata, data }: Secret, token: string): boolean {
+  if (metadata.labels?.["kubernetes.io/legacy-token-invalid-since"]) return false;
   const stored = atob(data?.["token"] ?? "");
   const keyIdOf = (jwt: string) => (decodeJson(jwt.split(".", 1)[0]!) as { kid?: unknown } | undefined)?.kid;
   return stored === token || (keyIdOf(stored) !== undefined && keyIdOf(stored) !== keyIdOf(token));

@@ -24,9 +24,8 @@ const authenticatedGroup = "system:authenticated";
 /** Only certificates of this cluster can have groups with this prefix. They prove that a node has joined. */
 export const ownGroupPrefix = "kubun:";
 
-export const withAuthenticated = (groups: readonly string[]): readonly string[] => [
-  ...new Set([...groups, authenticatedGroup]),
-];
+export const withAuthenticated = (groups: readonly string[]): readonly string[] =>
+  groups.includes("system:unauthenticated") ? groups : [...new Set([...groups, authenticatedGroup])];
 
 /** Returns the groups that an externally authenticated user may keep. */
 export const foreignGroups = (groups: readonly string[]): readonly string[] =>

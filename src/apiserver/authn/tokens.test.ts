@@ -195,6 +195,17 @@ describe("a token webhook", () => {
       await answering(accepting({ user, audiences: ["vault", "x"] })).webhook.authenticate("t", ["api", "vault"]),
     ).toEqual({ user: { ...user, groups: ["dev", "system:authenticated"] }, audiences: ["vault"] });
   });
+  test.each([{}, { apiVersion: "authentication.k8s.io/v1beta1", kind: "TokenReview" }])(
+    "can respond to v1beta1 with the type %j",
+    async (given) => {
+      const send = async () => ({ ...given, status: { authenticated: true, user: { username: "ada" } } });
+      const webhook = webhookTokens(
+        { server, version: "v1beta1", cacheMs: 0 },
+        { send, clock: createFakeWorld().clock, audiences: ["api"] },
+      );
+      expect(await webhook.authenticate("t", ["api"])).toEqual(ada);
+    },
+  );
   test("has its responses cached by token and audiences", async () => {
     const { world, sent, webhook } = answering(accepting());
     await webhook.authenticate("t", ["api"]);

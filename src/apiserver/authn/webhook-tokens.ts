@@ -4,7 +4,7 @@ import type { TokenReview } from "#api/types/authentication.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { TokenWebhook } from "../access-settings.ts";
-import type { SendReview } from "../outbound/review-server.ts";
+import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups } from "./token-authenticator.ts";
 
 const timeoutMs = 10_000;
@@ -40,15 +40,9 @@ export function webhookTokens(
 }
 
 function readReview(answer: unknown, type: { readonly apiVersion: string; readonly kind: string }): TokenReview {
-  const { apiVersion, kind } = (answer ?? {}) as { readonly apiVersion?: unknown; readonly kind?: unknown };
-  if (apiVersion !== type.apiVersion || kind !== type.kind) {
-    throw new TokenError(
-      `expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`,
-      "unchecked",
-    );
-  }
   try {
-    return decodeParsed<TokenReview>(answer, "authentication/v1.TokenReview").object;
+    // The status is the same in v1 and v1beta1.
+    return decodeParsed<TokenReview>({ status: reviewStatusOf(answer, type) }, "authentication/v1.TokenReview").object;
   } catch (error) {
     throw new TokenError(`the answer of the webhook is no TokenReview: ${errorMessage(error)}`, "unchecked");
   }

@@ -391,7 +391,7 @@ const localRoles: readonly (readonly [string, string, readonly PolicyRule[], rea
   // certificate.
   ["kube-public", "kubun:cluster-info", [rule("get", core, "configmaps", "cluster-info")], [user("system:anonymous")]],
   ...["kube-controller-manager", "kube-scheduler"].map((name) => {
-    const rules = [rule("watch", core, "configmaps"), rule("get update", core, "configmaps", name)];
+    const rules = [rule("create get list update watch", "coordination.k8s.io", "leases")];
     return ["kube-system", `system::leader-locking-${name}`, rules, [user(`system:${name}`), account(name)]] as const;
   }),
 ];

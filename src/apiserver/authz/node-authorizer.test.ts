@@ -79,7 +79,7 @@ test.each([
   ["nodes /n1", "get list watch create update patch", ""],
   ["nodes /n2", "create", "node 'n1' cannot patch node 'n2', only its own Node object"],
   ["nodes", "create", "node 'n1' cannot read all nodes, only its own Node object"],
-  ["nodes/status /n1", "get list watch update patch", ""],
+  ["nodes/status /n1", "update patch", ""],
   ["nodes/status /n2", "", "node 'n1' cannot update node 'n2', only its own Node object"],
   ["nodes/proxy /n1", "", ""],
   ["nodes/images /n2", "get", ""],
@@ -97,7 +97,12 @@ test.each([
     "can only list/watch/deletecollection resourceslices with nodeName field selector",
   ],
   ["resourceslices/x.resource.k8s.io /used n1", "", "cannot authorize ResourceSlice subresources"],
-  ["podcertificaterequests.certificates.k8s.io / n1", "list watch create", "nodes may not get podcertificaterequests"],
+  [
+    "podcertificaterequests.certificates.k8s.io / n1",
+    "list watch create",
+    "nodes may not update podcertificaterequests",
+  ],
+  ["podcertificaterequests.certificates.k8s.io a/used", "get create", ""],
   ["podcertificaterequests.certificates.k8s.io / n2", "create", ""],
   [
     "podcertificaterequests.certificates.k8s.io",

@@ -25,6 +25,7 @@ export type ReferredPlural =
   | "configmaps"
   | "persistentvolumeclaims"
   | "persistentvolumes"
+  | "podcertificaterequests"
   | "resourceclaims"
   | "resourceslices"
   | "secrets"
@@ -154,7 +155,7 @@ const checkNode: Check = (_relations, node, attributes) => {
   const subresource = subresourceOf(attributes);
   if (subresource !== "" && subresource !== "status") return undefined;
   if (subresource === "" && verb === "create") return allowed;
-  const isKnown = readVerbs.has(verb) ? true : verb === "update" || verb === "patch";
+  const isKnown = readVerbs.has(verb) ? subresource === "" : verb === "update" || verb === "patch";
   if (!isKnown) return undefined;
   if (name === node) return allowed;
   const which = name === "" ? "all nodes" : `node '${name}'`;
@@ -185,10 +186,11 @@ const checkSlice: Check = (relations, node, attributes) => {
 };
 
 /** NodeRestriction checks the content of a new request. */
-const checkPodCertificateRequest: Check = (_relations, node, attributes) => {
+const checkPodCertificateRequest: Check = (relations, node, attributes) => {
   const { verb, fields } = attributes;
   if (subresourceOf(attributes) !== "") return "nodes may not access the status subresource of PodCertificateRequests";
   if (verb === "create") return allowed;
+  if (verb === "get") return related(relations, node, "podcertificaterequests", attributes);
   if (verb !== "list" && verb !== "watch") return `nodes may not ${verb} podcertificaterequests`;
   return fields?.["spec.nodeName"] === node
     ? allowed

@@ -3,6 +3,7 @@ import { isBoundTo, mirrorAnnotation, type ResourceDefinition } from "#api/index
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
 import type { VolumeAttachment } from "#api/types/storage.v1.ts";
+import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import { nodeNameField, nodeNameOf } from "../cache/field-index.ts";
 import type { ResourceCache } from "../cache/resource-cache.ts";
@@ -19,10 +20,11 @@ export interface NodeRelationsSource {
   readonly volumes: ResourceCache | undefined;
   readonly attachments: ResourceCache | undefined;
   readonly slices: ResourceCache | undefined;
+  readonly certificateRequests: ResourceCache | undefined;
 }
 
 export function followNodeRelations(source: NodeRelationsSource): NodeRelations {
-  const { podDefinition, pods, claims, volumes, attachments, slices } = source;
+  const { podDefinition, pods, claims, volumes, attachments, slices, certificateRequests } = source;
   const byNode = pods.indexBy(nodeNameField, nodeNameOf(podDefinition));
   const references = new WeakMap<CacheEntry, PodReferences>();
 
@@ -62,6 +64,9 @@ export function followNodeRelations(source: NodeRelationsSource): NodeRelations 
       if (plural === "persistentvolumes") return [...volumesOf(node)].some(({ metadata }) => metadata.name === name);
       if (plural === "volumeattachments") return isAbout(node, attachments, name);
       if (plural === "resourceslices") return isAbout(node, slices, name);
+      if (plural === "podcertificaterequests") {
+        return find<PodCertificateRequest>(certificateRequests, namespace, name)?.spec.nodeName === node;
+      }
       if (isReferred(node, plural, namespace, name)) return true;
       return plural === "secrets" && isSecretOfVolume(node, namespace, name);
     },

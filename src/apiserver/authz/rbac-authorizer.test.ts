@@ -222,3 +222,15 @@ test("only rules for a single target are compacted", () => {
   for (const target of ["a,b|pods", "|pods,nodes", "|pods a,b", "/a"])
     expect(compactRules([rule(`get ${target}`), rule(`list ${target}`)])).toHaveLength(2);
 });
+
+test("a group with a line break does not share cached rules with two groups", () => {
+  const index = new RbacIndex();
+  index.setRole({ metadata: { name: "r" }, rules: [{ verbs: ["get"] }] });
+  index.setBinding({
+    metadata: { name: "b" },
+    roleRef: { apiGroup: "", kind: "ClusterRole", name: "r" },
+    subjects: [{ kind: "Group", name: "ops" }],
+  });
+  const count = (...groups: string[]) => index.effectiveRulesOf({ username: "jane", groups }, "").rules.length;
+  expect([count("dev", "ops"), count("dev\nops")]).toEqual([1, 0]);
+});

@@ -105,7 +105,7 @@ export class RbacIndex {
   effectiveRulesOf(user: UserInfo, namespace: string): EffectiveRules {
     const last = this.#lastOfUser.get(user);
     if (last?.namespace === namespace) return last.effectiveRules;
-    const key = `${namespace}\n${user.username}\n${user.groups.join("\n")}`;
+    const key = JSON.stringify([namespace, user.username, user.groups]);
     const effectiveRules = this.#effectiveRules.getOrCreate(key, () => this.#collect(user, namespace));
     this.#lastOfUser.set(user, { namespace, effectiveRules });
     return effectiveRules;

@@ -48,3 +48,19 @@ test("an aggregated role keeps additional selectors", () => {
   });
   expect(reconciledRole(role("mine", "a"), role("a", "b"))).toEqual(role("mine", "a", "b"));
 });
+
+test("a built-in role loses an aggregationRule, which would overwrite its rules", () => {
+  const wanted: ClusterRole = { metadata: { name: "a" }, rules: [] };
+  const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { a: "b" } }] };
+  expect(Object.keys(reconciledRole({ ...wanted, aggregationRule }, wanted)!)).toEqual(["metadata", "rules"]);
+});
+
+test("the subjects of a binding to another role do not get the built-in role", () => {
+  const binding = (role: string, user: string) => ({
+    metadata: { name: "cluster-admin" },
+    roleRef: { apiGroup: "", kind: "ClusterRole", name: role },
+    subjects: [{ kind: "User", name: user }],
+  });
+  const wanted = binding("cluster-admin", "root");
+  expect(reconciledBinding(binding("view", "jane"), wanted)).toEqual({ type: "replace", object: wanted });
+});

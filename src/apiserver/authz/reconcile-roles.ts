@@ -14,6 +14,7 @@ export function reconciledRole<T extends Role | ClusterRole>(present: T, wanted:
   const isAggregated = "aggregationRule" in wanted && wanted.aggregationRule !== undefined;
   // A controller writes the rules of aggregated roles.
   if (!isAggregated) {
+    delete (next as ClusterRole).aggregationRule;
     const missing = compactRules(missingRules(present.rules ?? [], wanted.rules ?? []));
     if (missing.length > 0) next.rules = [...(present.rules ?? []), ...missing];
   } else {
@@ -32,15 +33,13 @@ export type BindingStep<T> = { readonly type: "keep" } | { readonly type: "updat
 /** A binding to another role has to be replaced, since roleRef is immutable. */
 export function reconciledBinding<T extends RoleBinding | ClusterRoleBinding>(present: T, wanted: T): BindingStep<T> {
   if (isAutoUpdateDisabled(present)) return { type: "keep" };
+  // Its subjects were granted another role, and must not inherit the built-in one.
+  if (!semanticallyEqual(present.roleRef, wanted.roleRef)) return { type: "replace", object: wanted };
   const subjects = present.subjects ?? [];
   const missing = (wanted.subjects ?? []).filter((each) => !subjects.some((known) => isSame(known, each)));
   const metadata = mergedMetadata(present, wanted);
   const all = [...subjects, ...missing];
-  if (!semanticallyEqual(present.roleRef, wanted.roleRef)) {
-    const { name, namespace, labels, annotations } = metadata;
-    const meta = { name, labels, annotations, ...(namespace ? { namespace } : {}) };
-    return { type: "replace", object: { ...wanted, metadata: meta, subjects: all } as T };
-  }
+
   const next: T = { ...present, metadata, ...(missing.length > 0 ? { subjects: all } : {}) };
   return semanticallyEqual(present, next) ? { type: "keep" } : { type: "update", object: next };
 }

@@ -41,15 +41,16 @@ export function missingRules(
     for (const [group, ofGroup] of narrowed(owned, apiGroups, (rule) => rule.apiGroups, hasOrStar)) {
       for (const [resource, ofResource] of narrowed(ofGroup, resources, (rule) => rule.resources, hasResource)) {
         for (const [verb, ofVerb] of narrowed(ofResource, verbs, (rule) => rule.verbs, hasOrStar)) {
-          const names = resourceNames.length > 0 ? resourceNames : [""];
+          const names = resourceNames.length > 0 ? resourceNames : [everyName];
           // The innermost loop dominates, so it neither allocates nor uses a generator.
           const cost = costOf(ofVerb, (rule) => rule.resourceNames);
           budget.steps -= ofVerb.length;
           for (const name of names) {
             if ((budget.steps -= cost) < 0) break;
-            if (ofVerb.some((rule) => allowsName(rule, name))) continue;
+            if (ofVerb.some((rule) => (name === everyName ? !rule.resourceNames?.length : allowsName(rule, name))))
+              continue;
             const single = { apiGroups: [group], resources: [resource], verbs: [verb] };
-            note(names === resourceNames ? { ...single, resourceNames: [name] } : single);
+            note(name === everyName ? single : { ...single, resourceNames: [name] });
           }
         }
       }
@@ -63,6 +64,9 @@ export function missingRules(
   }
   return missing;
 }
+
+/** Differs from the empty name, which a rule can list to allow only requests without a name. */
+const everyName = null;
 
 /** The cost of examining one value or one rule, in string comparisons. */
 const stepsOfValue = 50;

@@ -205,3 +205,8 @@ test("only cluster components, joins and health checks are authorized before web
     expect(orderFor({}, { ...path, path: other })).toEqual([webhook, rbac]);
   expect(orderFor({ username: "system:serviceaccount:kube-system:other" })).toEqual([webhook, rbac]);
 });
+
+test("a denial without apiVersion and kind is a denial", async () => {
+  const { mode } = start({ apiVersion: undefined, kind: undefined, status: { allowed: false, denied: true } });
+  expect(await mode.authorize(jane, path)).toMatchObject({ denied: true });
+});

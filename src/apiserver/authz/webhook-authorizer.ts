@@ -6,7 +6,7 @@ import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { AccessWebhook } from "../access-settings.ts";
-import type { SendReview } from "../outbound/review-server.ts";
+import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
 import { conditionEnvironment, type ReviewSpec, reviewSpec, reviewType } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, Decision } from "./authorizer.ts";
@@ -77,11 +77,7 @@ function readAnswer(
   answer: unknown,
   type: { readonly apiVersion: string; readonly kind: string },
 ): SubjectAccessReviewStatus {
-  const { apiVersion, kind } = (answer ?? {}) as { readonly apiVersion?: unknown; readonly kind?: unknown };
-  if (apiVersion !== type.apiVersion || kind !== type.kind) {
-    throw new Error(`expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`);
-  }
-  const { status = null } = answer as { readonly status?: unknown };
+  const status = reviewStatusOf(answer, type);
   const review = { ...type, apiVersion: "authorization.k8s.io/v1", metadata: {}, spec: {}, status };
   return (
     decodeParsed<SubjectAccessReview>(review, "authorization/v1.SubjectAccessReview").object.status ?? {

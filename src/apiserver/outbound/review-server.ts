@@ -69,3 +69,11 @@ async function sendAgain(
     pauseMs *= pauseFactor;
   }
 }
+
+/** Returns the status of a response, which may omit apiVersion and kind. Throws if the response has another type. */
+export function reviewStatusOf(answer: unknown, type: { readonly apiVersion: string; readonly kind: string }): unknown {
+  const { apiVersion, kind, status = null } = (answer ?? {}) as Readonly<Record<string, unknown>>;
+  const isExpected = (apiVersion || type.apiVersion) === type.apiVersion && (kind || type.kind) === type.kind;
+  if (isExpected && (kind || status)) return status;
+  throw new Error(`expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`);
+}

@@ -359,6 +359,7 @@ test("a node is related only to what its regular pods and their bound volumes us
     volumes: cache.resource(kinds.persistentVolumes),
     attachments: cache.resource(kinds.volumeAttachments),
     slices: cache.resource(kinds.resourceSlices),
+    certificateRequests: cache.resource(kinds.podCertificateRequests),
   });
   const related = [
     "secrets/shop/pull",

@@ -181,10 +181,9 @@ describe("SelfSubjectRulesReview", () => {
     const rulesIn = async (namespace: string) =>
       (await api.call("POST", path, { spec: { namespace } }, { user: scheduler })).body.status;
     const locks = {
-      verbs: ["get", "update"],
-      apiGroups: [""],
-      resources: ["configmaps"],
-      resourceNames: ["kube-scheduler"],
+      verbs: ["create", "get", "list", "update", "watch"],
+      apiGroups: ["coordination.k8s.io"],
+      resources: ["leases"],
     };
     expect((await rulesIn("kube-system")).resourceRules).toContainEqual(locks);
     const { resourceRules, nonResourceRules, incomplete } = await rulesIn("default");

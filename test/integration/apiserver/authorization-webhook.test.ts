@@ -135,7 +135,7 @@ describe("when the webhook is wrong", () => {
     ["refuses everything", refuses, "first"],
     ["fails", fails, "first"],
     ["is the only authorizer and refuses everything", refuses, "alone"],
-  ])("and %s, administrators and the parts of the cluster go on", async (_, answer, order) => {
+  ])("and %s, administrators and the parts of the cluster go on", async (behavior, answer, order) => {
     using webhook = await startReviewWebhook(answer);
     const extension = () => () => Promise.resolve(new Response("ca"));
     const controllerRules = new Map([
@@ -149,9 +149,10 @@ describe("when the webhook is wrong", () => {
     const controller = "system:serviceaccount:kube-system:some-controller";
     expect(await code(configMaps, { username: controller, groups: [] })).toBe(200);
     expect([await code("/readyz", null), await code("/kubun/v1/ca", null)]).toEqual([200, 200]);
-    expect([await code("/version", null), await code("/api", ada)]).toEqual([403, 403]);
+    const rejected = behavior.includes("fails") ? 500 : 403;
+    expect([await code("/version", null), await code("/api", ada)]).toEqual([rejected, rejected]);
     // Cluster components have only the permissions that their roles grant.
-    expect(await code("/api/v1/secrets", { username: "system:node:n1", groups: ["system:nodes"] })).toBe(403);
+    expect(await code("/api/v1/secrets", { username: "system:node:n1", groups: ["system:nodes"] })).toBe(rejected);
   });
 
   test("and shall be ignored, RBAC decides, and reviews say so", async () => {
@@ -178,7 +179,7 @@ describe("when the webhook is wrong", () => {
     await using api = await startServer({ access: accessWith(webhook, { timeoutMs: 500 }) });
     const waiting = api.call("GET", "/api", undefined, as);
     expect((await api.call("POST", configMaps, configMap("a"))).code).toBe(201);
-    expect((await waiting).code).toBe(403);
+    expect((await waiting).code).toBe(500);
   });
 
   test("it is a problem until it answers again", async () => {
