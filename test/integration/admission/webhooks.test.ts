@@ -212,3 +212,48 @@ test.each<[string, unknown, boolean]>([
 ])("a response is invalid: %s", (why, answer, mayPatch) => {
   expect(() => readResponse(answer, { uid: "1", mayPatch })).toThrow(new RegExp(`${why}$`));
 });
+
+test("a webhook that prefers v1beta1 receives it, and may omit the kind, uid and patchType", async () => {
+  const webhooks = [
+    {
+      name: "a",
+      clientConfig: { url: "https://a" },
+      rules: [everyRequest],
+      admissionReviewVersions: ["v2", "v1beta1", "v1"],
+    },
+  ];
+  const { review } = await startPlugin("MutatingAdmissionWebhook", {
+    stored: [[kinds.mutatingWebhookConfigurations, "hooks", { webhooks }]],
+    send: async ({ body }) =>
+      Response.json({
+        response: { ...label(JSON.parse(body as string).apiVersion), allowed: true, patchType: undefined },
+      }),
+  });
+  expect((await review({ object })).object?.metadata.labels).toEqual({ a: "admission.k8s.io/v1beta1" });
+});
+
+test.each(["[]", "null"])("the patch %s is allowed for every operation", async (patch) => {
+  const { review } = await start("Mutating", { a: { response: { patchType: "JSONPatch", patch: btoa(patch) } } });
+  expect([(await review({ object })).verdict, (await review({ old: object })).verdict]).toEqual([admitted, admitted]);
+});
+
+test("failurePolicy: Ignore covers a malformed patch, but not a denial that has one", async () => {
+  const reviewWith = async (response: object) =>
+    (await start("Mutating", { a: { failurePolicy: "Ignore", response } })).review({ object });
+  expect(await reviewWith({ patchType: "JSONPatch", patch: btoa("{") })).toMatchObject({
+    verdict: admitted,
+    audit: {
+      "failed-open.mutation.webhook.admission.k8s.io/round_0_index_0": "a",
+      "mutation.webhook.admission.k8s.io/round_0_index_0": '{"configuration":"hooks","webhook":"a","mutated":false}',
+    },
+  });
+  expect((await reviewWith({ allowed: false, patchType: "Merge", patch: btoa("{") })).verdict).toContain("denied");
+});
+
+test("no validating webhook is called if a match condition fails", async () => {
+  const { review, calls } = await start("Validating", {
+    a: {},
+    b: { matchConditions: [{ name: "c", expression: "object.missing == 1" }] },
+  });
+  expect([(await review({ object })).status?.code, calls]).toEqual([403, []]);
+});

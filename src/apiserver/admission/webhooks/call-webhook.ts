@@ -11,7 +11,7 @@ import type { AdmissionRequest, PluginContext } from "../plugin.ts";
 import { requestVariables } from "../request-variables.ts";
 import { convertRequest, type VersionedRequest } from "../versioned-request.ts";
 import type { Hook } from "./hooks.ts";
-import { denial, readResponse, reviewOf } from "./review.ts";
+import { denial, preferredVersion, readResponse, reviewOf } from "./review.ts";
 
 const timeoutDefaultSeconds = 10;
 
@@ -53,11 +53,13 @@ async function matchesConditions(
   }
 }
 
-interface WebhookInvocation {
+export interface WebhookInvocation {
   readonly hook: Hook;
   readonly request: AdmissionRequest;
   readonly versioned: VersionedRequest;
   readonly mayPatch: boolean;
+  /** Identifies the call in audit annotations, such as `mutation.webhook.admission.k8s.io/round_0_index_1`. */
+  readonly auditKey: string;
 }
 
 /**
@@ -85,19 +87,21 @@ export async function callWebhook(
 
 async function review(
   context: PluginContext,
-  { hook, request, versioned, mayPatch }: WebhookInvocation,
+  { hook, request, versioned, mayPatch, auditKey }: WebhookInvocation,
 ): Promise<AdmissionResponse | undefined> {
   const { name } = hook.webhook;
   const client = request.client!;
   let response: AdmissionResponse;
   try {
     const uid = context.uuid();
-    const answer = await send(context, hook, reviewOf(uid, request, versioned), client.signal);
-    response = parseAnswer(answer, { uid, mayPatch });
+    const apiVersion = preferredVersion(hook.webhook.admissionReviewVersions);
+    const answer = await send(context, hook, { ...reviewOf(uid, request, versioned), apiVersion }, client.signal);
+    response = parseAnswer(answer, { uid, mayPatch, apiVersion });
   } catch (error) {
     const failure = new Error(`failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`);
     if (hook.webhook.failurePolicy !== "Ignore") throw internalError(failure);
     if (client.signal.aborted) throw timeout("request did not complete within requested timeout");
+    client.annotate(`failed-open.${auditKey}`, name);
     context.log.warn("failed to call a webhook, ignoring because of its failurePolicy", { error: failure });
     return undefined;
   }

@@ -7,8 +7,8 @@ import { applyPatch, internalError, kinds, type KubeObject, type ResourceDefinit
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound, type Reinvocation } from "../reinvocation.ts";
-import { convertObject, replaceContent, type VersionedRequest } from "../versioned-request.ts";
-import { callWebhook, matchWebhook, mayMatchWebhooks } from "./call-webhook.ts";
+import { convertObject, replaceContent } from "../versioned-request.ts";
+import { callWebhook, matchWebhook, mayMatchWebhooks, type WebhookInvocation } from "./call-webhook.ts";
 import { type Hook, webhookSources } from "./hooks.ts";
 
 export function mutatingWebhooks(context: PluginContext): AdmissionPlugin {
@@ -29,21 +29,23 @@ async function mutateAll(
   reinvocation: Reinvocation,
 ): Promise<void> {
   const round = new InvocationRound(reinvocation, mutatingWebhooks, request.object);
-  for (const hook of hooks) {
+  for (const [index, hook] of hooks.entries()) {
     if (!round.isDue(hook.id)) continue;
     const versioned = await matchWebhook(context, hook, request);
     if (versioned === undefined) continue;
-    const hasChanged = await mutate(context, { hook, request, versioned });
+    const auditKey = `mutation.webhook.admission.k8s.io/round_${Number(reinvocation.isSecondRound)}_index_${index}`;
+    const hasChanged = await mutate(context, { hook, request, versioned, auditKey });
+    request.client!.annotate(
+      auditKey,
+      JSON.stringify({ configuration: hook.configuration, webhook: hook.webhook.name, mutated: hasChanged }),
+    );
     round.invoked(hook.id, { hasChanged, isReinvocable: hook.webhook.reinvocationPolicy === "IfNeeded" });
   }
   round.end(request.object);
 }
 
 /** Returns whether the webhook has changed the object. */
-async function mutate(
-  context: PluginContext,
-  of: { readonly hook: Hook; readonly request: AdmissionRequest; readonly versioned: VersionedRequest },
-): Promise<boolean> {
+async function mutate(context: PluginContext, of: Omit<WebhookInvocation, "mayPatch">): Promise<boolean> {
   const { hook, request } = of;
   const { subresource } = request;
   const { definition, object } = of.versioned;

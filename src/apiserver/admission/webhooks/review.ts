@@ -2,12 +2,18 @@
 import { ApiError, decodeParsed, type ResourceDefinition } from "#api/index.ts";
 import type { AdmissionResponse, AdmissionReview } from "#api/types/admission.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import type { AdmissionRequest } from "../plugin.ts";
 import { kindOf } from "../kinds.ts";
 import { givenName, namespaceOf } from "../matching.ts";
 import type { VersionedRequest } from "../versioned-request.ts";
 
 const reviewVersion = "admission.k8s.io/v1";
+const betaVersion = "admission.k8s.io/v1beta1";
+
+/** Returns the apiVersion for the first supported entry of `admissionReviewVersions`. Both versions have the same fields. */
+export const preferredVersion = (accepted: readonly string[] = []): string =>
+  accepted.find((each) => each === "v1" || each === "v1beta1") === "v1beta1" ? betaVersion : reviewVersion;
 
 export function reviewOf(
   uid: string,
@@ -43,18 +49,43 @@ const resourceOf = ({ group, version, plural }: ResourceDefinition) => ({ group,
 const optional = <K extends string>(key: K, value: string): { [Key in K]?: string } =>
   (value === "" ? {} : { [key]: value }) as { [Key in K]?: string };
 
-/** Throws an Error that says what is wrong with the response. */
-export function readResponse(
-  answer: unknown,
-  of: { readonly uid: string; readonly mayPatch: boolean },
-): AdmissionResponse {
+interface Expectation {
+  readonly uid: string;
+  readonly mayPatch: boolean;
+  /** Defaults to v1. */
+  readonly apiVersion?: string;
+}
+
+/** Returns the response, with a patch only if there is something to apply. Throws an Error that says what is wrong. */
+export function readResponse(answer: unknown, of: Expectation): AdmissionResponse {
+  // v1beta1 requires neither the type, the uid nor the patchType.
+  const isBeta = of.apiVersion === betaVersion;
+  const { patch, ...response } = isBeta ? decodeResponse(answer) : readV1Response(answer, of);
+  if (!patch || !of.mayPatch || !response.allowed) return response;
+  if (!isBeta && response.patchType !== "JSONPatch") {
+    throw new Error(`webhook returned invalid response.patchType of ${JSON.stringify(response.patchType)}`);
+  }
+  // Go encodes a nil slice of operations as null.
+  const operations: unknown = JSON.parse(atob(patch)) ?? [];
+  if (!Array.isArray(operations) || !operations.every(isJsonObject))
+    throw new Error("response.patch is not a JSON patch");
+  return operations.length === 0 ? response : { ...response, patch };
+}
+
+function decodeResponse(answer: unknown): AdmissionResponse {
+  const review = { response: (answer as Partial<AdmissionReview> | null)?.response ?? null };
+  const { response } = decodeParsed<AdmissionReview>(review, "admission/v1.AdmissionReview").object;
+  if (!response) throw new Error("webhook response was absent");
+  return response;
+}
+
+function readV1Response(answer: unknown, of: Expectation): AdmissionResponse {
   const { apiVersion = "", kind = "" } = (answer ?? {}) as { readonly apiVersion?: string; readonly kind?: string };
   if (apiVersion !== reviewVersion || kind !== "AdmissionReview") {
     const got = `${apiVersion.includes("/") ? apiVersion : `/${apiVersion}`}, Kind=${kind}`;
     throw new Error(`expected webhook response of ${reviewVersion}, Kind=AdmissionReview, got ${got}`);
   }
-  const { response } = decodeParsed<AdmissionReview>(answer, "admission/v1.AdmissionReview").object;
-  if (!response) throw new Error("webhook response was absent");
+  const response = decodeResponse(answer);
   const { uid = "", patch = "", patchType } = response;
   if (uid !== of.uid) throw new Error(`expected response.uid=${JSON.stringify(of.uid)}, got ${JSON.stringify(uid)}`);
   if (!of.mayPatch) {
@@ -67,9 +98,6 @@ export function readResponse(
   }
   if (patch === "" && patchType !== undefined) {
     throw new Error("webhook returned response.patchType but not response.patch");
-  }
-  if (patchType !== undefined && patchType !== "JSONPatch") {
-    throw new Error(`webhook returned invalid response.patchType of ${JSON.stringify(patchType)}`);
   }
   return response;
 }
