@@ -40,7 +40,7 @@ test.each<[string, object]>([
 
 test.each<[Record<string, string>, string]>([
   [{}, "baseline:v1.30"],
-  [{ enforce: "baseline" }, "baseline:latest"],
+  [{ enforce: "baseline" }, "baseline:v1.30"],
   [{ "enforce-version": "v1.100" }, "baseline:v1.100"],
   [{ "enforce-version": "xv1.1" }, "restricted:latest"],
   [{ enforce: "privileged", "enforce-version": "v1.01" }, "restricted:latest"],
@@ -130,13 +130,12 @@ describe("a namespace", () => {
       `${who}: host namespaces`,
     ]);
   });
-  test("is checked again for a new version, but not if it is new, unchanged, relaxed, exempt or empty", async () => {
+  test("is checked again for a new version, but not if it is new, unchanged, relaxed or empty", async () => {
     expect((await relabel({ ...baseline, "enforce-version": "v1.1" }, baseline)).warnings).toHaveLength(2);
     for (const outcome of [
       relabel(baseline),
       relabel(baseline, baseline),
       relabel(baseline, { enforce: "restricted" }),
-      relabel(baseline, {}, configured({ exemptions: { namespaces: ["shop"] } })),
       relabel(baseline, {}, { stored: [] }),
     ])
       expect(await outcome).toEqual(silent);
@@ -179,4 +178,47 @@ test.each<
 test("other subresources, and custom resources named pods, are not checked", async () => {
   expect(await outcomeOf({ subresource: "status" })).toEqual(silent);
   expect(await outcomeOf({ definition: { ...kinds.pods, group: "example.com" } })).toEqual(silent);
+});
+
+test.each(["containers", "initContainers"])(
+  "a pod that violates the level cannot get a new image in %s",
+  async (field) => {
+    const running = (image: string) => ({ spec: { ...hostPod.spec, [field]: [{ image }] } });
+    expect((await check({ old: running("a"), object: running("b") })).verdict).toBe(denied);
+  },
+);
+
+test("a workload whose pods will be rejected causes a warning, unless the warn label says otherwise", async () => {
+  const write = { definition: kinds.deployments, object: { spec: { template: hostPod } } };
+  expect((await check(write)).warnings).toEqual([`would violate ${violation}`]);
+  expect(await outcomeOf({ ...write, stored: inNamespace({ enforce: "baseline", warn: "privileged" }) })).toEqual(
+    silent,
+  );
+});
+
+test("a rejected pod is audited", async () => {
+  const { audit } = await check({ stored: inNamespace({ enforce: "baseline", audit: "baseline" }) });
+  expect(audit).toEqual({ [`${prefix}audit-violations`]: `would violate ${violation}` });
+});
+
+test("an exempt namespace needs valid labels, and is warned that they have no effect", async () => {
+  const label = (enforce: string) =>
+    check({
+      definition: kinds.namespaces,
+      object: labeled({ enforce }),
+      ...configured({ exemptions: { namespaces: ["x"] } }),
+    });
+  expect((await label("strict")).verdict).toStartWith("422");
+  expect((await label("baseline")).warnings).toEqual([expect.stringContaining("is exempt from Pod Security")]);
+});
+
+test("a stricter level does not warn about pods of an exempt RuntimeClass", async () => {
+  const write = { definition: kinds.namespaces, name: "shop", old: {}, object: labeled({ enforce: "baseline" }) };
+  expect(
+    await outcomeOf({
+      ...write,
+      stored: [[kinds.pods, "a", hostPod]],
+      ...configured({ exemptions: { runtimeClasses: ["vm"] } }),
+    }),
+  ).toEqual(silent);
 });

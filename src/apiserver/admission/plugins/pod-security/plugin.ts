@@ -5,20 +5,22 @@
 import { forbidden, invalid, type KubeObject } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
-import { lookupTable } from "#lib/base/index.ts";
+import { equalJson, lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { SubjectPod } from "./checks.ts";
 import { type Exemptions, noConfiguration, readConfiguration } from "./configuration.ts";
 import {
   isStricter,
   levelText,
-  policyOf,
-  violations,
   type LevelVersion,
   type Modes,
   type NamespacePolicy,
+  policyOf,
+  privilegedModes,
+  violations,
 } from "./policy.ts";
 import { tenantRestrictions } from "./tenant-restrictions.ts";
+import { imagesOf } from "../../pod-images.ts";
 
 export function podSecurity(context: PluginContext): AdmissionPlugin {
   let { defaults, exemptions } = noConfiguration;
@@ -50,10 +52,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
     async validate(request) {
       const { definition } = request;
       if (definition.plural === "services") return;
-      if (definition.plural === "namespaces") {
-        if (!exemptions.namespaces.includes(request.name)) checkNamespace(context, request, defaults);
-        return;
-      }
+      if (definition.plural === "namespaces") return checkNamespace(context, request, { defaults, exemptions });
       const isPod = definition.plural === "pods";
       const pod = isPod ? (request.object as Pod) : templates[keyOf(definition)]!(request.object as Templated);
       if (pod?.spec === undefined) return;
@@ -85,18 +84,22 @@ function checkPod(request: AdmissionRequest, policy: NamespacePolicy): void {
   const pod = subjectOf(object as Pod);
   if (pod === undefined) return;
   const wrong = violations(pod, enforce);
+  // A pod that passes a level needs no second check for it, and a rejected pod needs no warning.
+  const skipsWarning = wrong !== undefined || equalJson(policy.modes.warn, enforce);
+  report(request, pod, skipsWarning ? { ...policy, modes: { ...policy.modes, warn: privilegedModes.warn } } : policy);
   if (wrong !== undefined) {
     throw forbidden(resourceName(definition), name, `violates PodSecurity ${levelText(enforce)}: ${wrong}`);
   }
-  report(request, pod, policy);
 }
 
 /**
- * Reports whether the request can affect the result of the checks. Of the fields that Pod Security checks, an update
- * can change only the ephemeral containers and some annotations.
+ * Reports whether an update changes a checked field, or runs new code with the privileges of a pod that may be older
+ * than the namespace's level.
  */
 function needsCheck({ subresource, object, old }: AdmissionRequest): boolean {
   if (subresource === "ephemeralcontainers") return true;
+  const images = (pod: KubeObject) => imagesOf(pod as Pod).map(({ reference }) => reference);
+  if (!equalJson(images(object!), images(old!))) return true;
   const relevant = ({ metadata }: KubeObject) =>
     Object.entries(metadata.annotations ?? {})
       .filter(([key]) => key.startsWith("container.apparmor.security") || key.startsWith("seccomp.security"))
@@ -125,7 +128,7 @@ const podsMax = 3_000;
 function checkNamespace(
   { list }: PluginContext,
   { object, old, name, warn: tell }: AdmissionRequest,
-  defaults: Modes,
+  { defaults, exemptions }: { readonly defaults: Modes; readonly exemptions: Exemptions },
 ): void {
   const next = policyOf((object as Namespace).metadata.labels, defaults);
   const before = old && policyOf(old.metadata.labels, defaults);
@@ -133,9 +136,22 @@ function checkNamespace(
   const errors = next.errors.filter(({ field, value }) => isNew(`${field}${String(value)}`));
   if (errors.length > 0) throw invalid({ group: "", kind: "Namespace", name }, errors);
   const { enforce } = next.modes;
-  if (before === undefined || !isStricter(enforce, before.modes.enforce)) return;
+  if (before !== undefined && !isStricter(enforce, before.modes.enforce)) return;
+  if (exemptions.namespaces.includes(name)) {
+    const hasOwnPolicy =
+      !equalJson(next.modes, defaults) && Object.values(next.modes).some(({ level }) => level !== "privileged");
+    if (hasOwnPolicy)
+      tell(`namespace ${JSON.stringify(name)} is exempt from Pod Security, and its policy will be ignored`);
+    return;
+  }
+  if (before === undefined) return;
+  const pods = (list({ group: "", resource: "pods" }, name) as readonly Pod[]).filter(
+    ({ spec }) => !exemptions.runtimeClasses.includes(spec?.runtimeClassName ?? ""),
+  );
+  if (pods.length > podsMax)
+    tell(`new PodSecurity enforce level only checked against the first ${podsMax} of ${pods.length} existing pods`);
   const byText = new Map<string, string[]>();
-  for (const pod of (list({ group: "", resource: "pods" }, name) as readonly Pod[]).slice(0, podsMax)) {
+  for (const pod of pods.slice(0, podsMax)) {
     const subject = subjectOf(pod);
     const wrong = subject && reasonsOnly(violations(subject, enforce));
     if (wrong) byText.set(wrong, [...(byText.get(wrong) ?? []), pod.metadata.name ?? ""]);

@@ -221,8 +221,8 @@ describe("namespace labels", () => {
 
   test("levels are ordered by strictness", () => {
     const { modes: strict } = policyOf({ [label("enforce")]: "restricted" });
-    expect(isStricter(strict.enforce, strict.warn)).toBe(true);
-    expect(isStricter(strict.warn, strict.enforce)).toBe(false);
+    expect(isStricter(strict.enforce, strict.audit)).toBe(true);
+    expect(isStricter(strict.audit, strict.enforce)).toBe(false);
   });
 });
 

@@ -37,7 +37,7 @@ export function policyOf(
   const read = (mode: Mode): LevelVersion => {
     const key = prefix + mode;
     const level = labels[key];
-    const version = labels[`${key}-version`] ?? (level === undefined ? defaults[mode].version : "latest");
+    const version = labels[`${key}-version`] ?? defaults[mode].version;
     const isKnown = level === undefined || levels.includes(level);
     if (!isKnown) errors.push(invalidValue(pathOf(key), level, `must be one of ${levels.join(", ")}`));
     const isVersion = versionPattern.test(version);
@@ -46,7 +46,16 @@ export function policyOf(
     if (isKnown && isVersion) return { level: level as Level, version };
     return mode === "enforce" ? { level: "restricted", version: "latest" } : privileged;
   };
-  return { modes: { enforce: read("enforce"), audit: read("audit"), warn: read("warn") }, errors };
+  const modes = { enforce: read("enforce"), audit: read("audit"), warn: read("warn") };
+  // Only pods are rejected, so without this warning, a Deployment would fail silently.
+  if (
+    labels[`${prefix}warn`] === undefined &&
+    levels.indexOf(labels[`${prefix}enforce`] ?? "") > levels.indexOf(modes.warn.level)
+  ) {
+    const { version } = labels[`${prefix}warn-version`] === undefined ? modes.enforce : modes.warn;
+    modes.warn = { level: modes.enforce.level, version };
+  }
+  return { modes, errors };
 }
 
 const pathOf = (label: string): string => `metadata.labels[${label}]`;
