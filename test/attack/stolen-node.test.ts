@@ -133,18 +133,15 @@ const owned = (spec: object): readonly [Attack[2], Attack[4]] => {
   const owner = { apiVersion: "v1", kind: "Node", name: "n1", uid: "", controller: true };
   const body = mirror(spec, { ownerReferences: [owner] });
   const before = async (api: AttackedServer) => (owner.uid = (await api.call("GET", `${nodes}/n1`)).body.metadata.uid);
-  return [post(`${theirs}/pods`, body), { before }];
+  return [
+    post(`${theirs}/pods`, body),
+    { before, control: post(`${theirs}/pods`, mirror({}, { ownerReferences: [owner] })) },
+  ];
 };
 
 const refers = (what: string, spec: object): Attack => {
   const [request, steps] = owned(spec);
-  return [
-    `creates a mirror pod with ${what}, to read it`,
-    "kubelet",
-    request,
-    [403, "can not create pods that"],
-    steps,
-  ];
+  return [`creates a mirror pod with ${what}, to read it`, "kubelet", request, [403, " reference "], steps];
 };
 
 const volume = (source: object) => ({ volumes: [{ name: "v", ...source }] });

@@ -77,6 +77,8 @@ export interface AdmissionRequest {
 export interface ClientRequest {
   /** The authorized verb. For `patch`, the admission operation is UPDATE. */
   readonly verb: string;
+  /** True for PUT and PATCH, even if they create the object. */
+  readonly hasNameInPath?: boolean;
   /** `CreateOptions`, `UpdateOptions` or `DeleteOptions`. */
   readonly options: object | undefined;
   /** Aborted when the client disconnects. */

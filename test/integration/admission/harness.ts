@@ -41,6 +41,7 @@ export interface Write extends Partial<Omit<AdmissionRequest, "object" | "old">>
   readonly object?: Fields | undefined;
   readonly old?: Fields | undefined;
   readonly verb?: string;
+  readonly hasNameInPath?: boolean;
 }
 
 export const admitted = "admitted";
@@ -137,13 +138,13 @@ export async function startPlugin(name: string, setup: Setup = {}) {
   return { ...rest, chain, review: (write: Write) => runChain(chain, write) };
 }
 
-async function runChain(chain: AdmissionChain, { verb = "update", ...write }: Write) {
+async function runChain(chain: AdmissionChain, { verb = "update", hasNameInPath, ...write }: Write) {
   const warnings: string[] = [];
   const audit: Record<string, string> = {};
   const annotate = (key: string, value: string) => {
     audit[key] = value;
   };
-  const client = { verb, options: { kind: "Options" }, signal: new AbortController().signal, annotate };
+  const client = { verb, hasNameInPath, options: { kind: "Options" }, signal: new AbortController().signal, annotate };
   const request = requestOf({ warn: (text) => warnings.push(text), client, ...write });
   let status: ApiError["status"] | undefined;
   try {

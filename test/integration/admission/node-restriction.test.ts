@@ -60,6 +60,11 @@ describe("a kubelet's pod requests", () => {
 
   test.each<[string, Write & Setup]>([
     ["can only create mirror pods", { object: on("n1") }],
+    ["can not create pods that reference csidrivers", mirror({ volumes: [{ csi: { driver: "a" } }] })],
+    [
+      "can not create pods that reference resourceclaims",
+      mirror({ resourceClaims: [{ resourceClaimTemplateName: "a" }] }),
+    ],
     ["can only create pods with spec.nodeName set to itself", mirror({ nodeName: "n2" })],
     [
       "can only create pods with a single owner reference set to itself",
@@ -85,7 +90,7 @@ describe("a kubelet's pod requests", () => {
     ['403 pods "x" is forbidden: node "n1" can only delete pods with spec.nodeName set to itself', { old: on("n2") }],
     ["can only delete pods with spec.nodeName set to itself", { old: {} }],
     ["can only evict pods with spec.nodeName set to itself", eviction(on("n2"))],
-    ["can only evict pods with spec.nodeName set to itself", { ...eviction({}), stored: [] }],
+
     ["can only update pod status for pods with spec.nodeName set to itself", status({}, on("n2"))],
     ["cannot update labels through pod status", status({ metadata: { labels: { a: "" } } })],
     ["cannot update annotations through pod status", status({}, { metadata: { annotations: { a: "" } } })],
@@ -392,4 +397,21 @@ test("a node is related only to what its regular pods and their bound volumes us
     true,
     false,
   ]);
+});
+
+test.each<[string, Write]>([
+  [
+    admitted,
+    {
+      definition: kinds.persistentVolumeClaims,
+      subresource: "status",
+      old: {},
+      object: { status: { allocatedResources: { storage: "1Gi" } } },
+    },
+  ],
+  ["may only update PVC status", { definition: kinds.persistentVolumeClaims, old: {}, object: {} }],
+  ["could not determine node", { user: { ...kubelet, username: "system:node:" }, object: {} }],
+  ["404", { subresource: "eviction", object: {} }],
+])("an unusual request from a kubelet results in: %s", async (verdict, write) => {
+  expect(await asKubelet(write)).toContain(verdict);
 });

@@ -49,6 +49,16 @@ describe("RBACEscalation", () => {
       { stored: granting("shop", rule("escalate", rbac, "roles", "x")) },
       notHeld,
     ],
+    [
+      "a user who may escalate it by name, and applies it",
+      { hasNameInPath: true, stored: granting("shop", rule("escalate", rbac, "roles", "x")) },
+      admitted,
+    ],
+    [
+      "a user with its permissions on the empty name",
+      { stored: granting("shop", rule("get", "", "secrets", "")) },
+      notHeld,
+    ],
     ["the garbage collector", { old: { ...role, metadata: collected } }, admitted],
     ["a user who changes its labels", { old: { ...role, metadata: { labels: { a: "b" } } } }, notHeld],
     ["a user who adds rules", { old: {} }, notHeld],
@@ -445,4 +455,12 @@ describe("ClusterImageDigests", () => {
   ])("checks an image with %s", async (_, write, why) => {
     expect(await verdictOf("ClusterImageDigests", { definition: ownKind(clusterImages), ...write })).toEndWith(why);
   });
+});
+
+test("a user who may update all finalizers can block the deletion of an unknown kind", async () => {
+  const ownerReferences = [{ apiVersion: "a.b/v1", kind: "New", name: "a", uid: "a", blockOwnerDeletion: true }];
+  const stored = granting("cluster", rule("update", "*", "*/finalizers"));
+  expect(
+    await verdictOf("OwnerReferencesPermissionEnforcement", { object: { metadata: { ownerReferences } }, stored }),
+  ).toBe(admitted);
 });

@@ -1,6 +1,7 @@
 /** The built-in plugins that default and check pods. */
 import { describe, expect, test } from "bun:test";
-import { kinds, mirrorAnnotation } from "#api/index.ts";
+import { isDefaultToleration, kinds, mirrorAnnotation } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import {
   admitted,
   type Fields,
@@ -98,7 +99,7 @@ describe("ServiceAccount", () => {
       expect(await verdictOf("ServiceAccount", { object: { spec } })).toBe(
         forbidden('error looking up service account shop/a: serviceaccount "a" not found'),
       );
-      const object = { metadata: { annotations: { [mirrorAnnotation]: "" } }, spec };
+      const object = { metadata: { annotations: { [mirrorAnnotation]: "" } }, spec: {} };
       expect(await mutatedBy("ServiceAccount", { object })).toEqual(named(object));
     },
   );
@@ -239,16 +240,21 @@ describe("DefaultTolerationSeconds", () => {
   });
 
   const nodeSelector = { a: "b" };
-  const listed = `${notReady}=300,${unreachable}=300`;
+  const listed = `${notReady}=5,${unreachable}=5`;
   const complete = { spec: { nodeSelector, tolerations: both(9) } };
   test.each<[Write, string | undefined]>([
-    [{ object: { spec: { nodeSelector } }, old: {} }, listed],
-    [{ object: { spec: { volumes: [{}, { persistentVolumeClaim: {} }] } } }, listed],
+    [{ object: { metadata: controlled, spec: { nodeSelector } }, old: {} }, listed],
+    [{ object: { metadata: controlled, spec: { volumes: [{}, { persistentVolumeClaim: {} }] } } }, listed],
     [
-      { object: { spec: { affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: {} } } } } },
+      {
+        object: {
+          metadata: controlled,
+          spec: { affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: {} } } },
+        },
+      },
       listed,
     ],
-    [{ object: { spec: { volumes: [{}], affinity: {} } } }, undefined],
+    [{ object: { metadata: controlled, spec: { volumes: [{}], affinity: {} } } }, undefined],
     [{ object: { spec: { nodeSelector, tolerations: both() } } }, undefined],
     [
       {
@@ -429,7 +435,7 @@ describe("LimitRanger", () => {
     ).toEndWith(why);
   });
 
-  test("sets defaults only in new pods, and does not check terminating pods", async () => {
+  test("sets defaults, checks a resize, and does not check terminating pods", async () => {
     const amounts = { memory: "1", cpu: "1" };
     const write = {
       stored: ranges({ type: "Container", default: amounts, max: amounts }, { type: "Pod", default: { a: "1" } }),
@@ -439,7 +445,7 @@ describe("LimitRanger", () => {
       a: "b",
       "kubernetes.io/limit-ranger": "LimitRanger plugin set: cpu, memory limit for container c",
     });
-    const resize = { ...write, subresource: "resize", old: {} };
+    const resize = { ...write, stored: ranges({ type: "Container", max: amounts }), subresource: "resize", old: {} };
     expect(await verdictOf("LimitRanger", resize)).toBe(
       forbidden(
         "[maximum cpu usage per Container is 1.  No limit is specified, maximum memory usage per Container is 1.  No limit is specified]",
@@ -468,4 +474,58 @@ describe("LimitRanger", () => {
     ).toBe(admitted);
     for (const spec of [undefined, {}]) expect(await claim(spec)).toEndWith("No request is specified");
   });
+});
+
+test.each<[string, object]>([
+  ["reference service accounts", { serviceAccountName: "a" }],
+  ["reference secrets", { imagePullSecrets: [{ name: "a" }] }],
+  [
+    "use ServiceAccountToken volume projections",
+    { volumes: [{ projected: { sources: [{ serviceAccountToken: {} }] } }] },
+  ],
+])("no user's mirror pod may %s", async (what, spec) => {
+  const object = { metadata: { annotations: { [mirrorAnnotation]: "a" } }, spec };
+  expect(await verdictOf("ServiceAccount", { object })).toBe(forbidden(`a mirror pod may not ${what}`));
+});
+
+test.each<[string, object, string]>([
+  ["ServiceAccount", {}, "no service account specified"],
+  ["ServiceAccount", { serviceAccountName: "gone" }, "not found"],
+  ["RuntimeClass", { runtimeClassName: "vm" }, "Overhead doesn't match"],
+])("%s rejects the spec %j after the last webhook", async (plugin, spec, why) => {
+  const { chain } = await startPlugin(plugin, {
+    stored: [[kinds.runtimeClasses, "vm", { overhead: { podFixed: { cpu: "1" } } }]],
+  });
+  await expect(chain.validate(requestOf({ object: { spec } }))).rejects.toThrow(why);
+});
+
+test("a RuntimeClass's toleration replaces the narrower tolerations of its pods", async () => {
+  const forever = { key: "a", operator: "Exists", effect: "NoExecute" };
+  const other = { key: "b", operator: "Exists" };
+  const pod = await mutatedBy("RuntimeClass", {
+    stored: [[kinds.runtimeClasses, "vm", { scheduling: { tolerations: [forever, { key: "b", value: "c" }] } }]],
+    object: { spec: { runtimeClassName: "vm", tolerations: [{ ...forever, tolerationSeconds: 5 }, other] } },
+  });
+  expect(pod).toMatchObject({ spec: { tolerations: [other, forever] } });
+});
+
+test("LimitRanger sets defaults on a resize, and does not count the overhead", async () => {
+  const limits = [
+    { type: "Container", default: { cpu: "1" } },
+    { type: "Pod", max: { cpu: "1" } },
+  ];
+  const old = { spec: { containers: [{ name: "a" }], overhead: { cpu: "1" } } };
+  const pod = await mutatedBy("LimitRanger", {
+    stored: [[kinds.limitRanges, "a", { spec: { limits } }]],
+    subresource: "resize",
+    object: old,
+    old,
+  });
+  expect(pod).toMatchObject({ spec: { containers: [{ resources: { limits: { cpu: "1" } } }] } });
+});
+
+test("a bare pod's default tolerations need no annotation, which OpenTofu would report as drift", async () => {
+  const pod = (await mutatedBy("DefaultTolerationSeconds", { object: { spec: { nodeSelector: { a: "b" } } } })) as Pod;
+  expect(pod.metadata.annotations).toBeUndefined();
+  expect(pod.spec!.tolerations!.map((each) => isDefaultToleration(pod, each))).toEqual([true, true]);
 });

@@ -145,9 +145,7 @@ test("a node can do what its kubelet needs", async () => {
   const mirrored = await api.call("POST", pods, staticPod(), as);
   const volumes = [{ name: "v", secret: { secretName: "s" } }];
   const withSecret = pod("secret", { nodeName: "n1", volumes }, { ...mirror, ownerReferences });
-  expect((await api.call("POST", pods, withSecret, as)).body.message).toContain(
-    "can not create pods that reference secrets",
-  );
+  expect((await api.call("POST", pods, withSecret, as)).body.message).toContain("may not reference secrets");
   const evicted = await api.call("POST", `${pods}/pod-on-n1/eviction`, { metadata: { name: "pod-on-n1" } }, as);
   const deleted = await api.call("DELETE", `${pods}/pod-on-n1`, { gracePeriodSeconds: 0 }, as);
   const codes = [patched, node1, mirrored, evicted, deleted].map(({ code }) => code);

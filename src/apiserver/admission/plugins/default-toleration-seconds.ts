@@ -7,8 +7,10 @@ import {
   defaultTolerationsAnnotation,
   fenceAfterMs,
   formatDefaultTolerations,
+  impliedDefaultTolerations,
   notReadyTaint,
   unreachableTaint,
+  unreplacedSeconds,
 } from "#api/index.ts";
 import type { Pod, PodSpec, Toleration } from "#api/types/core.v1.ts";
 import { isNumeric } from "#lib/base/index.ts";
@@ -16,8 +18,6 @@ import { type AdmissionPlugin, type DefaultTolerationSeconds, forResource } from
 
 /** A pod with a controller is replaced on another node after this time. */
 const replacedSeconds = 5;
-/** Nothing would replace a pod without a controller, so it uses upstream's default. */
-const unreplacedSeconds = 300;
 
 export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): AdmissionPlugin {
   const secondsByTaint = [
@@ -45,6 +45,7 @@ export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): 
         added.length === 0 && (!isNew || defaultTolerationsAnnotation in (metadata.annotations ?? {}));
       if (isDescribed || !mayNeedOneNode(spec) || !spec.tolerations?.some(isLimited)) return;
       const annotation = formatDefaultTolerations(added.filter(isLimited));
+      if (annotation === (metadata.annotations?.[defaultTolerationsAnnotation] ?? impliedDefaultTolerations)) return;
       metadata.annotations = { ...metadata.annotations, [defaultTolerationsAnnotation]: annotation };
     },
   };

@@ -9,6 +9,7 @@ import { LoadingCache } from "#lib/cache/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
 import { bringsImages, imagesOf } from "../pod-images.ts";
+import { reviewStatusOf } from "../../outbound/review-server.ts";
 
 interface ImagePolicy {
   readonly kubeConfigFile: string;
@@ -124,10 +125,7 @@ function specOf({ object, namespace }: AdmissionRequest): object {
 }
 
 function statusOf(answer: unknown): ReviewStatus {
-  const { apiVersion, kind, status } = (answer ?? {}) as Readonly<Record<string, unknown>>;
-  if (apiVersion !== type.apiVersion || kind !== type.kind) {
-    throw new Error(`expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`);
-  }
+  const status = reviewStatusOf(answer, type);
   const { allowed, reason, auditAnnotations } = (status ?? {}) as Partial<Record<keyof ReviewStatus, unknown>>;
   return {
     allowed: allowed === true,

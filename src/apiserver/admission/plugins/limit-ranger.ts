@@ -16,7 +16,7 @@ export function limitRanger(context: PluginContext): AdmissionPlugin {
     operations: ["CREATE", "UPDATE"],
     matches: isLimited,
     admit(request) {
-      if (request.definition.plural !== "pods" || request.operation !== "CREATE") return;
+      if (request.definition.plural !== "pods") return;
       for (const range of rangesOf(request)) applyLimitDefaults(request.object as Pod, range);
     },
     validate(request) {
@@ -31,8 +31,8 @@ export function limitRanger(context: PluginContext): AdmissionPlugin {
 }
 
 /** After creation, a pod's requests and limits change only through the `resize` subresource. */
-function isLimited({ definition, subresource, operation, object }: AdmissionRequest): boolean {
-  if (definition.group !== "" || object?.metadata.deletionTimestamp !== undefined) return false;
+function isLimited({ definition, subresource, operation, old }: AdmissionRequest): boolean {
+  if (definition.group !== "" || old?.metadata.deletionTimestamp !== undefined) return false;
   if (definition.plural === "persistentvolumeclaims") return subresource === "";
   if (definition.plural !== "pods") return false;
   return operation === "CREATE" ? subresource === "" : subresource === "resize";

@@ -55,7 +55,9 @@ function fillIn(container: Container, field: "requests" | "limits", defaults: Li
 export function podProblems(pod: Pod, range: LimitRange): string[] {
   return (range.spec?.limits ?? []).flatMap((item) => {
     if (item.type === "Pod") {
-      return problems(item, { requests: podAmounts(pod, "requests"), limits: podAmounts(pod, "limits") });
+      // The overhead belongs to the RuntimeClass, so the pod's author cannot reduce it.
+      const own = { ...pod, spec: pod.spec && { ...pod.spec, overhead: undefined } };
+      return problems(item, { requests: podAmounts(own, "requests"), limits: podAmounts(own, "limits") });
     }
     if (item.type !== "Container") return [];
     return [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])].flatMap(({ resources }) =>

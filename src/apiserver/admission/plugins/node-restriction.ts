@@ -9,6 +9,7 @@ import {
   forbidden,
   type KubeObject,
   mirrorAnnotation,
+  notFound,
   readRequestedCertificate,
   semanticallyEqual,
   serverLabel,
@@ -33,9 +34,12 @@ export function nodeRestriction(context: PluginContext): AdmissionPlugin {
   return {
     name: "NodeRestriction",
     operations: ["CREATE", "UPDATE", "DELETE"],
-    matches: ({ user }) => nodeNameOf(user) !== undefined || workerOf(user.groups) !== undefined,
+    matches: ({ user }) =>
+      nodeNameOf(user) !== undefined || isNamelessNode(user) || workerOf(user.groups) !== undefined,
     validate(request) {
       const { definition, name, user } = request;
+      if (isNamelessNode(user))
+        throw refusal(request, name, `could not determine node from user ${quoted(user.username)}`);
       const node = nodeNameOf(user);
       const check = node === undefined ? undefined : checks[keyOf(definition)];
       const problem = check?.(request, node!, context) ?? finalizerProblem(request);
@@ -43,6 +47,9 @@ export function nodeRestriction(context: PluginContext): AdmissionPlugin {
     },
   };
 }
+
+const isNamelessNode = ({ username, groups }: UserInfo): boolean =>
+  username === "system:node:" && groups.includes("system:nodes");
 
 /**
  * Restricts the finalizers that a kubelet may set. A finalizer on the kubelet's own Node would keep a worker's
@@ -75,7 +82,8 @@ const checkPod: Check = (request, node, context) => {
   if (subresource === "eviction") {
     const { namespace, name } = request;
     const pod = context.get({ group: "", resource: "pods" }, { namespace, name }) as Pod | undefined;
-    return pod?.spec?.nodeName === node
+    if (pod === undefined) throw notFound({ group: "", resource: "pods" }, name);
+    return pod.spec?.nodeName === node
       ? undefined
       : `node ${quoted(node)} can only evict pods with spec.nodeName set to itself`;
   }
@@ -112,6 +120,8 @@ function referredKind(pod: Pod): string | undefined {
   const plurals = ["secrets", "configmaps", "persistentvolumeclaims", "resourceclaims"] as const;
   const found = plurals.find((plural) => references[plural].size > 0);
   if (found !== undefined) return found;
+  if (pod.spec?.resourceClaims?.length) return "resourceclaims";
+  if (pod.spec?.volumes?.some(({ csi }) => csi)) return "csidrivers";
   const sources = (pod.spec?.volumes ?? []).flatMap(({ projected }) => projected?.sources ?? []);
   if (sources.some(({ podCertificate }) => podCertificate)) return "podcertificates";
   if (sources.some(({ clusterTrustBundle }) => clusterTrustBundle)) return "clustertrustbundles";
@@ -261,11 +271,16 @@ const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
 /** `kubun.local/web:1` → `kubun.local/web`. */
 const repositoryOf = (reference: string): string => reference.replace(/@.*$/, "").replace(/:[^:/]*$/, "");
 
+const expansionFields = ["allocatedResources", "allocatedResourceStatuses", "capacity", "conditions"];
+
 /** A kubelet may only report volume expansion progress. Controllers own the phase and all other fields. */
-const checkClaim: Check = ({ object, old }, node) => {
+const checkClaim: Check = ({ subresource, object, old }, node) => {
+  if (subresource !== "status") return "may only update PVC status";
   const rest = (claim: KubeObject | undefined) => {
     const { metadata, spec, status } = (claim ?? { metadata: {} }) as PersistentVolumeClaim;
-    const { capacity: _, conditions: __, allocatedResourceStatuses: ___, ...others } = status ?? {};
+    const others = Object.fromEntries(
+      Object.entries(status ?? {}).filter(([field]) => !expansionFields.includes(field)),
+    );
     return [metadata.labels, metadata.annotations, metadata.finalizers, metadata.ownerReferences, spec, others];
   };
   return semanticallyEqual(rest(object), rest(old))

@@ -5,6 +5,7 @@
  */
 import { forbidden, type KubeObject } from "#api/index.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 
@@ -18,12 +19,23 @@ export function ownerReferencesPermissionEnforcement(context: PluginContext): Ad
       const added = blockingOwners(request.object).filter(
         ({ uid }) => !blockingOwners(request.old).some((known) => known.uid === uid),
       );
-      const isChanged = JSON.stringify(owners(request.object)) !== JSON.stringify(owners(request.old));
+      const isChanged = !equalJson(owners(request.object), owners(request.old));
       if (isChanged) await checkDelete(context, request);
+      // The owner's kind may not be served yet, for example during a restore.
+      if (added.length === 0 || (await context.allows(request.user, updateAllFinalizers))) return;
       for (const owner of added) await checkFinalizers(context, request, owner);
     },
   };
 }
+
+const updateAllFinalizers = {
+  type: "resource",
+  verb: "update",
+  group: "*",
+  resource: "*/finalizers",
+  namespace: "",
+  name: "*",
+} as const;
 
 const owners = (object: KubeObject | undefined): readonly OwnerReference[] => object?.metadata.ownerReferences ?? [];
 const blockingOwners = (object: KubeObject | undefined) => owners(object).filter((each) => each.blockOwnerDeletion);

@@ -31,7 +31,8 @@ export function rbacEscalation(context: PluginContext): AdmissionPlugin {
 
 async function checkRole(context: PluginContext, request: AdmissionRequest): Promise<void> {
   const { definition, namespace, name, operation, user, object, old } = request;
-  const target = { group: rbacGroup, resource: definition.plural, namespace, name: operation === "CREATE" ? "" : name };
+  const isNamed = operation === "UPDATE" || request.client?.hasNameInPath;
+  const target = { group: rbacGroup, resource: definition.plural, namespace, name: isNamed ? name : "" };
   if (await context.allows(user, { type: "resource", verb: "escalate", ...target })) return;
   confirmHeld(context, request, (object as Role).rules ?? []);
   if (!isAggregated(object) && !isAggregated(old)) return;

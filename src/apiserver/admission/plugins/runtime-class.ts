@@ -1,11 +1,12 @@
 /** RuntimeClass: applies a RuntimeClass's overhead, node selector and tolerations to its pods. */
 import { forbidden, semanticallyEqual } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import type { Pod, Toleration } from "#api/types/core.v1.ts";
 import type { RuntimeClass } from "#api/types/node.v1.ts";
 import { cloneJson, getKey } from "#lib/base/index.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
 
 const podResource = { group: "", resource: "pods" };
+const overheadMismatch = "Pod's Overhead doesn't match RuntimeClass's defined Overhead";
 
 export function runtimeClass(context: PluginContext): AdmissionPlugin {
   return {
@@ -23,8 +24,12 @@ export function runtimeClass(context: PluginContext): AdmissionPlugin {
     validate(request) {
       const { spec } = request.object as Pod;
       const found = spec && classOf(context, request, spec.runtimeClassName);
-      if (Object.keys(spec?.overhead ?? {}).length === 0 || found?.overhead?.podFixed) return;
-      throw refusal(request, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
+      const fixed = found?.overhead?.podFixed;
+      if (semanticallyEqual(spec?.overhead ?? {}, fixed ?? {})) return;
+      throw refusal(
+        request,
+        fixed ? overheadMismatch : "Pod Overhead set without corresponding RuntimeClass defined Overhead",
+      );
     },
   };
 }
@@ -42,9 +47,8 @@ function classOf(context: PluginContext, request: AdmissionRequest, name: string
 function setOverhead(spec: Spec, { overhead }: RuntimeClass, request: AdmissionRequest): void {
   const fixed = overhead?.podFixed;
   if (fixed === undefined) return;
-  if (spec.overhead !== undefined && !semanticallyEqual(spec.overhead, fixed)) {
-    throw refusal(request, "Pod's Overhead doesn't match RuntimeClass's defined Overhead");
-  }
+  if (Object.keys(spec.overhead ?? {}).length > 0 && !semanticallyEqual(spec.overhead, fixed))
+    throw refusal(request, overheadMismatch);
   spec.overhead = { ...fixed };
 }
 
@@ -58,10 +62,21 @@ function setScheduling(spec: Spec, { scheduling }: RuntimeClass, request: Admiss
     }
     spec.nodeSelector = { ...spec.nodeSelector, [label]: value };
   }
-  const more = (scheduling.tolerations ?? []).filter(
-    (each) => !(spec.tolerations ?? []).some((known) => semanticallyEqual(known, each)),
-  );
-  if (more.length > 0) spec.tolerations = [...(spec.tolerations ?? []), ...cloneJson(more)];
+  for (const added of scheduling.tolerations ?? []) {
+    const present = spec.tolerations ?? [];
+    if (present.some((each) => covers(each, added))) continue;
+    spec.tolerations = [...present.filter((each) => !covers(added, each)), cloneJson(added)];
+  }
+}
+
+/** Reports whether `wide` tolerates every taint that `narrow` does, for at least as long. */
+function covers(wide: Toleration, narrow: Toleration): boolean {
+  const coversTaint =
+    wide.operator === "Exists"
+      ? !wide.key || wide.key === narrow.key
+      : narrow.operator !== "Exists" && wide.key === narrow.key && wide.value === narrow.value;
+  const coversTime = (wide.tolerationSeconds ?? Infinity) >= (narrow.tolerationSeconds ?? Infinity);
+  return coversTaint && coversTime && (!wide.effect || wide.effect === narrow.effect);
 }
 
 const refusal = ({ name }: AdmissionRequest, why: string) => forbidden(podResource, name, `pod rejected: ${why}`);

@@ -6,7 +6,8 @@ import { mirrorAnnotation, forbidden } from "#api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { automountedSeconds } from "../../authn/service-account-tokens.ts";
-import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
+import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "../plugin.ts";
+import { podReferences } from "../../authz/pod-references.ts";
 
 const mountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
 const volumePrefix = "kube-api-access-";
@@ -22,36 +23,60 @@ export function serviceAccount(context: PluginContext): AdmissionPlugin {
     isReusable: true,
     operations: ["CREATE", "UPDATE"],
     matches: (request) => (request.operation === "CREATE" ? isPod : isEphemeralContainers)(request),
-    async admit({ operation, object, namespace, name }) {
-      if (operation !== "CREATE") return;
-      const pod = object as Pod;
+    async admit(request) {
+      if (request.operation !== "CREATE") return;
+      const pod = request.object as Pod;
       const { spec } = pod;
       if (spec === undefined || pod.metadata.annotations?.[mirrorAnnotation] !== undefined) return;
       spec.serviceAccountName ||= spec.serviceAccount || "default";
       spec.serviceAccount = spec.serviceAccountName;
-      const account = (await context.serviceAccount(namespace, spec.serviceAccountName)) as ServiceAccount | undefined;
-      if (account === undefined) {
-        const of = `${namespace}/${spec.serviceAccountName}`;
-        const why = `error looking up service account ${of}: serviceaccount "${spec.serviceAccountName}" not found`;
-        throw forbidden(podResource, name, why);
-      }
+      const account = await accountOf(context, request, spec);
       if (mountsToken(spec, account)) mountToken(spec, suffixOf(account));
       if ((spec.imagePullSecrets ?? []).length === 0 && (account.imagePullSecrets ?? []).length > 0) {
         spec.imagePullSecrets = cloneJson(account.imagePullSecrets);
       }
     },
-    async validate({ operation, object, namespace, name }) {
-      const { spec } = object as Pod;
-      if (!spec?.serviceAccountName) return;
-      const account = (await context.serviceAccount(namespace, spec.serviceAccountName)) as ServiceAccount | undefined;
-      if (!account || !/^(1|t|T|true|True|TRUE)$/.test(account.metadata.annotations?.[enforceAnnotation] ?? "")) return;
-      const [why] = unlistedSecrets(
-        operation === "CREATE" ? spec : { ephemeralContainers: spec.ephemeralContainers },
-        account,
-      );
-      if (why !== undefined) throw forbidden(podResource, name, why);
+    async validate(request) {
+      const why = await problemOf(context, request);
+      if (why !== undefined) throw forbidden(podResource, request.name, why);
     },
   };
+}
+
+async function accountOf(
+  context: PluginContext,
+  { namespace, name }: AdmissionRequest,
+  { serviceAccountName }: PodSpec,
+): Promise<ServiceAccount> {
+  if (!serviceAccountName)
+    throw forbidden(podResource, name, `no service account specified for pod ${namespace}/${name}`);
+  const account = await context.serviceAccount(namespace, serviceAccountName);
+  if (account !== undefined) return account as ServiceAccount;
+  const why = `error looking up service account ${namespace}/${serviceAccountName}: serviceaccount "${serviceAccountName}" not found`;
+  throw forbidden(podResource, name, why);
+}
+
+async function problemOf(context: PluginContext, request: AdmissionRequest): Promise<string | undefined> {
+  const pod = request.object as Pod;
+  const { metadata, spec } = pod;
+  if (spec === undefined) return undefined;
+  const isNew = request.operation === "CREATE";
+  if (isNew && metadata.annotations?.[mirrorAnnotation] !== undefined) return mirrorPodProblem(pod);
+  const account = await accountOf(context, request, spec);
+  if (!/^(1|t|T|true|True|TRUE)$/.test(account.metadata.annotations?.[enforceAnnotation] ?? "")) return undefined;
+  const [why] = unlistedSecrets(isNew ? spec : { ephemeralContainers: spec.ephemeralContainers }, account);
+  return why;
+}
+
+/** Any user can add the mirror annotation, so it must not be a way around the account's list of Secrets. */
+function mirrorPodProblem(pod: Pod): string | undefined {
+  const { serviceaccounts, secrets } = podReferences(pod);
+  if (serviceaccounts.size > 0) return "a mirror pod may not reference service accounts";
+  if (secrets.size > 0) return "a mirror pod may not reference secrets";
+  const hasToken = pod.spec?.volumes?.some(({ projected }) =>
+    projected?.sources?.some((each) => each.serviceAccountToken),
+  );
+  return hasToken ? "a mirror pod may not use ServiceAccountToken volume projections" : undefined;
 }
 
 /** Yields upstream's message for each reference to a Secret that the account does not list. */

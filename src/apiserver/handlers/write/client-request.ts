@@ -35,6 +35,10 @@ export class ClientWrite implements ClientRequest {
     return this.#request.info.verb;
   }
 
+  get hasNameInPath(): boolean {
+    return this.#request.info.name !== "";
+  }
+
   get options(): object | undefined {
     const { context, info } = this.#request;
     const kind = kindOfVerb[info.verb];

@@ -13,11 +13,19 @@ export const unreachableTaint = "node.kubernetes.io/unreachable";
  */
 export const defaultTolerationsAnnotation = "kubun.dev/default-tolerations";
 
+/** Upstream's default, which kubun uses for pods that no controller would replace. */
+export const unreplacedSeconds = 300;
+
+/**
+ * The value of a missing annotation. Bare pods need no annotation, which tools such as OpenTofu would report as drift.
+ */
+export const impliedDefaultTolerations = `${notReadyTaint}=${unreplacedSeconds},${unreachableTaint}=${unreplacedSeconds}`;
+
 const entryOf = ({ key, tolerationSeconds }: Toleration): string => `${key}=${tolerationSeconds}`;
 
 export const formatDefaultTolerations = (added: readonly Toleration[]): string => added.map(entryOf).join();
 
 export function isDefaultToleration({ metadata }: Pod, toleration: Toleration): boolean {
-  const entries = metadata.annotations?.[defaultTolerationsAnnotation] ?? "";
+  const entries = metadata.annotations?.[defaultTolerationsAnnotation] ?? impliedDefaultTolerations;
   return entries.split(",").includes(entryOf(toleration));
 }
