@@ -12,6 +12,8 @@ const immutableMessage = "field is immutable";
 
 /** Finalizers that need no domain prefix. */
 const standardFinalizers = ["kubernetes", "orphan", "foregroundDeletion"];
+/** In these groups, no finalizer needs a prefix. The cleanup finalizer of CRDs has none. */
+const groupsWithPlainFinalizers = ["admissionregistration.k8s.io", "apiextensions.k8s.io", "coordination.k8s.io"];
 const finalizerOrphan = "orphan";
 const finalizerForeground = "foregroundDeletion";
 
@@ -19,6 +21,7 @@ export interface MetaRules {
   readonly namespaced: boolean;
   /** See ResourceDefinition.validateName. */
   readonly validateName?: (name: string) => string[];
+  readonly group?: string;
   /** Set for custom resources, whose finalizers need no domain prefix. */
   readonly custom?: object;
 }
@@ -48,7 +51,7 @@ export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules, path = "m
 export function validateObjectMetaUpdate(
   next: ObjectMeta,
   old: ObjectMeta,
-  rules: Pick<MetaRules, "custom"> = {},
+  rules: Pick<MetaRules, "custom" | "group"> = {},
 ): FieldError[] {
   const path = "metadata";
   const errors: FieldError[] = [];
@@ -85,7 +88,7 @@ function validateNamespace(meta: ObjectMeta, rules: MetaRules, path: string): Fi
 /** Skips values that are identical to those in `old`, which were validated before. */
 function validateMutableMeta(
   meta: ObjectMeta,
-  rules: Pick<MetaRules, "custom">,
+  rules: Pick<MetaRules, "custom" | "group">,
   path: string,
   old: Partial<ObjectMeta> = {},
 ): FieldError[] {
@@ -96,7 +99,8 @@ function validateMutableMeta(
   if (ownerReferences !== old.ownerReferences) {
     errors.push(...validateOwnerReferences(ownerReferences, `${path}.ownerReferences`));
   }
-  const validateFinalizer = rules.custom ? validateQualifiedFinalizer : validateFinalizerName;
+  const needsNoPrefix = rules.custom || groupsWithPlainFinalizers.includes(rules.group ?? "");
+  const validateFinalizer = needsNoPrefix ? validateQualifiedFinalizer : validateFinalizerName;
   for (const [index, each] of (finalizers !== old.finalizers ? (finalizers ?? []) : []).entries()) {
     errors.push(...validateFinalizer(each, `${path}.finalizers[${index}]`));
   }

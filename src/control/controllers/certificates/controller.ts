@@ -17,6 +17,7 @@ import {
 import { deleteObject, unlessChanged } from "../shared/writes.ts";
 import {
   awaitsSignature,
+  clientApprovals,
   expiryMs,
   hasCondition,
   isForUser,
@@ -25,9 +26,9 @@ import {
   mayServe,
   nodeOfRequest,
   ownSigners,
-  clientApprovals,
-  takeoverProblem,
+  recheckAfterMs,
   signingProblem,
+  takeoverProblem,
   validSecondsOf,
 } from "./plan.ts";
 
@@ -60,7 +61,7 @@ export const certificateApprover = defineController({
   for: resource,
   concurrency: 2,
   permissions,
-  setUp({ client, informers, recorder }, requests) {
+  setUp({ client, informers, recorder, world }, requests) {
     const nodes = informers.informer(nodeResource);
 
     async function approvalMessage(request: CertificateSigningRequest): Promise<string | undefined> {
@@ -92,11 +93,16 @@ export const certificateApprover = defineController({
         ),
       ],
       async reconcile(request) {
-        if (hasCondition(request, "Approved") || hasCondition(request, "Denied")) return;
+        if (hasCondition(request, "Approved") || hasCondition(request, "Denied")) return undefined;
         const message = await approvalMessage(request);
-        if (message === undefined) return;
+        if (message === undefined) {
+          // The binding that allows the request may be created after it.
+          const isForKubelet = request.spec.signerName === kubeletClientSigner;
+          return isForKubelet ? { requeueAfterMs: recheckAfterMs(request, world.clock.now()) } : undefined;
+        }
         const condition = { type: "Approved", status: "True", reason: "AutoApproved", message };
         await write(client, withCondition(request, condition), "approval");
+        return undefined;
       },
     };
   },

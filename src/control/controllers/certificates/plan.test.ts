@@ -175,4 +175,8 @@ describe("a request", () => {
     expect(expiryMs(decided("Denied"))).toBe(Date.UTC(2026, 0, 1, 3));
     expect(expiryMs(client())).toBe(Date.UTC(2026, 0, 2));
   });
+
+  test("waits a day for its signer", () => {
+    expect(expiryMs(decided("Approved"))).toBe(Date.UTC(2026, 0, 2, 2));
+  });
 });

@@ -174,14 +174,24 @@ export function validSecondsOf({ spec }: CertificateSigningRequest): number {
   return Math.min(Math.max(spec.expirationSeconds ?? validSecondsMax, validSecondsMin), validSecondsMax);
 }
 
+const recheckMsMin = 500;
+const recheckMsMax = 300_000;
+
+/** Returns the delay before the requester's permissions are checked again. It doubles with each check. */
+export function recheckAfterMs({ metadata }: CertificateSigningRequest, nowMs: number): number {
+  return Math.min(Math.max(nowMs - (parseTime(metadata.creationTimestamp) ?? 0), recheckMsMin), recheckMsMax);
+}
+
 const hourMs = 3_600_000;
 const pendingMs = 24 * hourMs;
 
 /** Returns the time at which the request can be deleted. */
 export function expiryMs({ metadata, status }: CertificateSigningRequest): number {
-  const decided = (status?.conditions ?? []).map(
-    ({ lastUpdateTime, lastTransitionTime }) => parseTime(lastUpdateTime ?? lastTransitionTime) ?? 0,
-  );
-  if (decided.length > 0) return Math.max(...decided) + hourMs;
+  const deadlines = (status?.conditions ?? []).flatMap(({ type, lastUpdateTime, lastTransitionTime }) => {
+    if (!["Approved", "Denied", "Failed"].includes(type)) return [];
+    const awaitsSigner = type === "Approved" && !status?.certificate;
+    return (parseTime(lastUpdateTime ?? lastTransitionTime) ?? 0) + (awaitsSigner ? pendingMs : hourMs);
+  });
+  if (deadlines.length > 0) return Math.min(...deadlines);
   return (parseTime(metadata.creationTimestamp) ?? 0) + pendingMs;
 }

@@ -6,13 +6,15 @@ import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
 export function planRules(role: ClusterRole, all: Iterable<ClusterRole>): PolicyRule[] | undefined {
   if (role.aggregationRule === undefined) return undefined;
   const selectors = (role.aggregationRule.clusterRoleSelectors ?? []).map(selectorFromLabelSelector);
-  const matching = [...all].filter(
-    ({ metadata }) =>
-      metadata.name !== role.metadata.name && selectors.some((each) => selectorMatches(each, metadata.labels ?? {})),
+  // Sort by name so that the result is deterministic.
+  const others = [...all]
+    .filter(({ metadata }) => metadata.name !== role.metadata.name)
+    .sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
+  const matching = selectors.flatMap((each) =>
+    others.filter(({ metadata }) => selectorMatches(each, metadata.labels ?? {})),
   );
   const rules: PolicyRule[] = [];
-  // Sort by name so that the result is deterministic.
-  for (const each of matching.sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1))) {
+  for (const each of new Set(matching)) {
     for (const rule of each.rules ?? []) {
       if (!rules.some((known) => semanticallyEqual(known, rule))) rules.push(rule);
     }

@@ -1,6 +1,6 @@
 /** Accepts CRD names, and deletes a CRD's custom resources before the CRD itself is removed. */
 import { equalJson } from "#lib/base/index.ts";
-import { formatTime, isConditionTrue, type KubeObject, setCondition } from "#api/index.ts";
+import { formatTime, isConditionTrue, type KubeObject, parseTime, resources, setCondition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import {
   collectionPath,
@@ -16,8 +16,9 @@ import { AcceptedNames } from "./accepted-names.ts";
 const { customResourceDefinitions: resource } = resourceReferences;
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io";
 
-/** Polling interval while finalizers block the deletion of custom resources. */
-const pollMs = 500;
+/** While finalizers block the deletion of custom resources, the polling interval grows between these bounds. */
+const pollMsMin = 500;
+const pollMsMax = 5_000;
 
 export const customResourceDefinitionController: ControllerDescriptor = {
   name: "customresourcedefinition-controller",
@@ -51,7 +52,7 @@ function setUp({ client, world, informers }: ControllerContext): ControllerParts
       accepted.remove(name).forEach(enqueue);
       return undefined;
     }
-    if (definition.metadata.deletionTimestamp) return cleanUp(client, definition, formatTime(world.clock.now()));
+    if (definition.metadata.deletionTimestamp) return cleanUp(client, definition, world.clock.now());
     const before = accepted.namesOf(name);
     const next = accepted.accept(definition);
     // Another CRD may be waiting for a name that this CRD just released.
@@ -74,28 +75,37 @@ function writeStatus(client: Client, next: CustomResourceDefinition): Promise<Cu
 }
 
 /** Deletes the custom resources, then removes the CRD's cleanup finalizer. */
-async function cleanUp(client: Client, definition: CustomResourceDefinition, now: string): Promise<ReconcileResult> {
+async function cleanUp(client: Client, definition: CustomResourceDefinition, nowMs: number): Promise<ReconcileResult> {
   const { metadata, status } = definition;
   if (!metadata.finalizers?.includes(cleanupFinalizer)) return;
   const withTerminating = (condition: Record<"status" | "reason" | "message", string>): CustomResourceDefinition => {
-    const conditions = setCondition(status?.conditions, { type: "Terminating", ...condition }, now);
+    const conditions = setCondition(status?.conditions, { type: "Terminating", ...condition }, formatTime(nowMs));
     return { ...definition, status: { ...status, conditions } };
   };
-  const isEstablished = isConditionTrue(status?.conditions, "Established");
-  if (isEstablished && (await deleteObjects(client, definition))) {
+  const pollMs = Math.min(Math.max((nowMs - parseTime(metadata.deletionTimestamp)!) / 4, pollMsMin), pollMsMax);
+  const unserved = whyUnserved(definition);
+  if (unserved === undefined && (await deleteObjects(client, definition))) {
     const message = "CustomResource deletion is in progress";
     const next = withTerminating({ status: "True", reason: "InstanceDeletionInProgress", message });
     if (!equalJson(next.status, status)) await writeStatus(client, next);
     return { requeueAfterMs: pollMs };
   }
-  const next = withTerminating(
-    isEstablished
-      ? { status: "False", reason: "InstanceDeletionCompleted", message: "removed all instances" }
-      : { status: "False", reason: "NeverEstablished", message: "resource was never established" },
-  );
+  const next = withTerminating({
+    status: "False",
+    ...(unserved ?? { reason: "InstanceDeletionCompleted", message: "removed all instances" }),
+  });
   const finalizers = metadata.finalizers.filter((each) => each !== cleanupFinalizer);
   const written = await writeStatus(client, { ...next, metadata: { ...metadata, finalizers } });
   if (written === undefined) return { requeueAfterMs: pollMs };
+}
+
+/** Returns the reason that the CRD cannot have objects. If it overlaps a built-in resource, the objects at its path are not its own. */
+function whyUnserved({ spec: { group, names }, status }: CustomResourceDefinition) {
+  if (resources.some((each) => each.group === group && (each.plural === names.plural || each.kind === names.kind))) {
+    return { reason: "OverlappingBuiltInResource", message: "instances overlap with built-in resources in storage" };
+  }
+  if (isConditionTrue(status?.conditions, "Established")) return undefined;
+  return { reason: "NeverEstablished", message: "resource was never established" };
 }
 
 /** Returns true if any objects remain. */

@@ -1,12 +1,12 @@
 /** Publishes the cluster CA to every namespace, in the ConfigMap that pods mount with their ServiceAccount token. */
 import { isNamespaceTerminating, isReason, semanticallyEqual } from "#api/index.ts";
-import type { ConfigMap } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { isActive } from "../serviceaccount/controller.ts";
 
 const { namespaces: namespaceResource, configMaps: configMapResource } = resourceReferences;
 export const rootCaConfigMapName = "kube-root-ca.crt";
+const descriptionAnnotation = "kubernetes.io/description";
 const description =
   "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or kubernetes.default.svc. " +
   "No other usage is guaranteed across distributions of Kubernetes clusters.";
@@ -24,10 +24,13 @@ export const rootCaPublisher = defineController({
       async reconcile(namespace, name) {
         if (!isActive(namespace)) return;
         const present = configMaps.get(`${name}/${rootCaConfigMapName}`);
-        if (present && semanticallyEqual(present.data, data, "data")) return;
+        if (present?.metadata.annotations?.[descriptionAnnotation] && semanticallyEqual(present.data, data, "data"))
+          return;
         try {
-          if (present) await client.update(configMapResource, { ...present, data });
-          else await client.create(configMapResource, newConfigMap(name, data));
+          const annotations = { ...present?.metadata.annotations, [descriptionAnnotation]: description };
+          const metadata = { ...present?.metadata, name: rootCaConfigMapName, namespace: name, annotations };
+          if (present) await client.update(configMapResource, { ...present, metadata, data });
+          else await client.create(configMapResource, { metadata, data });
         } catch (error) {
           if (!isReason(error, "AlreadyExists", "Conflict", "NotFound") && !isNamespaceTerminating(error)) throw error;
         }
@@ -35,13 +38,3 @@ export const rootCaPublisher = defineController({
     };
   },
 });
-
-function newConfigMap(namespace: string, data: Record<string, string>): ConfigMap {
-  const annotations = { "kubernetes.io/description": description };
-  return {
-    apiVersion: "v1",
-    kind: "ConfigMap",
-    metadata: { name: rootCaConfigMapName, namespace, annotations },
-    data,
-  };
-}
