@@ -1,6 +1,8 @@
 /**
  * ResourceQuota accounting: what an object uses, which quotas apply to it, and whether they are exceeded. The API
  * server uses it to admit writes, and the quota controller to recount usage.
+ *
+ * @see k8s.io/kubernetes/pkg/quota/v1/evaluator/core
  */
 import { equalJson } from "#lib/base/index.ts";
 import { qualifiedResource } from "../meta/status.ts";

@@ -1,4 +1,8 @@
-/** Matches webhooks, admission policies and policy bindings against a request, by rules, selectors and match policy. */
+/**
+ * Matches webhooks, admission policies and policy bindings against a request, by rules, selectors and match policy.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/webhook/predicates
+ */
 import {
   notFound,
   type ResourceDefinition,

@@ -1,6 +1,8 @@
 /**
  * Authenticates bootstrap tokens (`abcdef.0123456789abcdef`), which a new node uses to request its certificate. They
  * are stored in kube-system as Secrets of type `bootstrap.kubernetes.io/token`. Pure.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/auth/authenticator/token/bootstrap
  */
 import { type KubeObject, parseTime } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * Handles the `Impersonate-*` headers (`kubectl --as`), which let an authorized user act as another user. Each
  * header line holds exactly one value, which may contain commas.
+ *
+ * @see k8s.io/apiserver/pkg/endpoints/filters/impersonation
  */
 import { badRequest } from "#api/index.ts";
 import { decodeHeaderText, headerValues } from "#lib/http/index.ts";

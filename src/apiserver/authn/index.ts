@@ -1,4 +1,8 @@
-/** Request authentication. The methods are tried in order, and the first that applies decides. */
+/**
+ * Request authentication. The methods are tried in order, and the first that applies decides.
+ *
+ * @see k8s.io/apiserver/pkg/authentication/request
+ */
 import { unauthorized } from "#api/index.ts";
 import { credentialIdExtra } from "#api/kubun/index.ts";
 import type { Logger } from "#lib/base/index.ts";

@@ -1,4 +1,8 @@
-/** ServiceAccount tokens: JWTs that are bound to a ServiceAccount and often to a pod. */
+/**
+ * ServiceAccount tokens: JWTs that are bound to a ServiceAccount and often to a pod.
+ *
+ * @see k8s.io/kubernetes/pkg/serviceaccount
+ */
 import { type KubeObject, parseTime } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { type DeepReadonly, unverifiedClaims, type World } from "#lib/base/index.ts";

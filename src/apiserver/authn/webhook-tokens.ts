@@ -1,4 +1,8 @@
-/** Authenticates tokens by sending a TokenReview to a webhook. */
+/**
+ * Authenticates tokens by sending a TokenReview to a webhook.
+ *
+ * @see k8s.io/apiserver/plugin/pkg/authenticator/token/webhook
+ */
 import { decodeParsed } from "#api/index.ts";
 import type { TokenReview } from "#api/types/authentication.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";

@@ -1,6 +1,8 @@
 /**
  * The built-in roles and bindings: upstream's, under the same names, and a few of kubun's own. Controller rules come
  * from their descriptors.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy
  */
 import { type ResourceDefinition, resources, snapshotGroup } from "#api/index.ts";
 import { foreignRequests, gatewayGroup } from "#api/kubun/index.ts";

@@ -1,6 +1,8 @@
 /**
  * Upstream's Node authorizer: a kubelet can access its own Node and Lease, its pods, and the objects that they
  * reference. RBAC rules cannot express that. The NodeRestriction admission plugin checks the content of its writes.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/auth/authorizer/node
  */
 import { nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";

@@ -1,4 +1,8 @@
-/** Role-based access control: a request is allowed if a role that is bound to the user or its groups allows it. */
+/**
+ * Role-based access control: a request is allowed if a role that is bound to the user or its groups allows it.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac
+ */
 import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, Decision, GrantedRules } from "./authorizer.ts";

@@ -1,6 +1,8 @@
 /**
  * Reconciles existing built-in roles and bindings: adds what is missing and preserves administrators' additions.
  * Objects annotated with `autoupdate: "false"` are skipped.
+ *
+ * @see k8s.io/component-helpers/auth/rbac/reconciliation
  */
 import { semanticallyEqual } from "#api/index.ts";
 import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";

@@ -1,4 +1,8 @@
-/** Checks whether the rules that a user holds cover the rules that the user wants to grant. */
+/**
+ * Checks whether the rules that a user holds cover the rules that the user wants to grant.
+ *
+ * @see k8s.io/component-helpers/auth/rbac/validation
+ */
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { allowsName, hasOrStar, hasResource, matchesPath } from "./rule-match.ts";
 

@@ -1,4 +1,8 @@
-/** The Webhook authorization mode, which sends a SubjectAccessReview to another server. */
+/**
+ * The Webhook authorization mode, which sends a SubjectAccessReview to another server.
+ *
+ * @see k8s.io/apiserver/plugin/pkg/authorizer/webhook
+ */
 import { decodeParsed } from "#api/index.ts";
 import { fromJson } from "#api/cel/index.ts";
 import { runToCompletion, compileMatchConditions, conditionsMatch, ExpressionError } from "#api/policies/index.ts";

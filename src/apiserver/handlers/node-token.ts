@@ -1,4 +1,8 @@
-/** Restricts a kubelet to requesting the ServiceAccount tokens that pods on its node use. */
+/**
+ * Restricts a kubelet to requesting the ServiceAccount tokens that pods on its node use.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/noderestriction
+ */
 import { forbidden } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";

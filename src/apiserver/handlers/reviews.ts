@@ -1,4 +1,9 @@
-/** Authentication and authorization reviews. They are evaluated but not stored. */
+/**
+ * Authentication and authorization reviews. They are evaluated but not stored.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/authentication
+ * @see k8s.io/kubernetes/pkg/registry/authorization
+ */
 import {
   badRequest,
   type FieldError,

@@ -1,4 +1,8 @@
-/** `/scale`: reads and sets the replicas of any workload. */
+/**
+ * `/scale`: reads and sets the replicas of any workload.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/apps/deployment/storage
+ */
 import { cloneJson, type DeepReadonly } from "#lib/base/index.ts";
 import {
   ageColumn,

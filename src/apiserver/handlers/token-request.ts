@@ -1,6 +1,8 @@
 /**
  * `POST serviceaccounts/x/token`: issues a token with a limited lifetime and audience. A token that is bound to an
  * object becomes invalid when that object is deleted.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/core/serviceaccount/storage
  */
 import {
   badRequest,

@@ -1,6 +1,8 @@
 /**
  * AlwaysPullImages: forces every container to pull its image, so that a pod cannot use private images that other pods
  * have pulled to the node. Disabled by default.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/alwayspullimages
  */
 import { invalid, notSupported } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

@@ -2,6 +2,8 @@
  * CertificateApproval and CertificateSigning: approving or signing a request requires the `approve` or `sign` verb on
  * its signer. CertificateSubjectRestriction: rejects client certificates for `system:masters` and for the groups of
  * kubun's own components.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/certificates
  */
 import { forbidden, readRequestedCertificate, semanticallyEqual } from "#api/index.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";

@@ -1,4 +1,8 @@
-/** ClusterTrustBundleAttest: writing a signer's bundle requires the `attest` verb on that signer. */
+/**
+ * ClusterTrustBundleAttest: writing a signer's bundle requires the `attest` verb on that signer.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/certificates/ctbattest
+ */
 import { forbidden, type KubeObject, semanticallyEqual } from "#api/index.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 import { isPermitted, signerOf } from "./certificates.ts";

@@ -1,6 +1,9 @@
 /**
  * DefaultStorageClass and DefaultIngressClass: assign the default class, if any, to PVCs and Ingresses that specify
  * none.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/storage/storageclass/setdefault
+ * @see k8s.io/kubernetes/plugin/pkg/admission/network/defaultingressclass
  */
 import { defaultClassOf, defaultStorageClassOf, type ResourceName } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * DefaultTolerationSeconds: adds default tolerations that let pods stay on a not-ready or unreachable node for a
  * limited time.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/defaulttolerationseconds
  */
 import {
   controllerOf,

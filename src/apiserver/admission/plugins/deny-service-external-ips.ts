@@ -1,6 +1,8 @@
 /**
  * DenyServiceExternalIPs: rejects new `externalIPs` in Services, because they can intercept traffic meant for others.
  * Existing addresses are still allowed. Disabled by default.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/network/denyserviceexternalips
  */
 import { forbidden } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * EventRateLimit: rate-limits Event writes so that a flood cannot fill the store. Disabled by default, and requires
  * upstream's `Configuration` from `eventratelimit.admission.k8s.io/v1alpha1`.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/eventratelimit
  */
 import { invalidValue, notSupported, tooManyRequests } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";

@@ -1,6 +1,8 @@
 /**
  * ImagePolicyWebhook: asks an external server whether a pod's images may run. Disabled by default, and requires an
  * `imagePolicy` configuration with that server's kubeconfig.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/imagepolicy
  */
 import { forbidden } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";

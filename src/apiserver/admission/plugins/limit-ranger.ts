@@ -1,5 +1,7 @@
 /**
  * LimitRanger: applies the defaults from the namespace's LimitRanges, and rejects pods and PVCs outside their limits.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/limitranger
  */
 import { forbidden, type KubeObject } from "#api/index.ts";
 import type { LimitRange, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";

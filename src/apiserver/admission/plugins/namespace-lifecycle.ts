@@ -1,6 +1,8 @@
 /**
  * NamespaceLifecycle: rejects new objects in a missing or terminating namespace, and protects system namespaces from
  * deletion.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle
  */
 import { ApiError, forbidden, notFound } from "#api/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * NodeRestriction: checks the content of a kubelet's writes, which the node authorizer cannot see. A kubelet can write
  * only its own Node, Lease and pods, and nothing that would expand its permissions or attract workloads to its node.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/noderestriction
  */
 import {
   type ApiError,

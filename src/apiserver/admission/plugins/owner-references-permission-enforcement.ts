@@ -2,6 +2,8 @@
  * OwnerReferencesPermissionEnforcement: deleting an owner deletes its dependents, so changing an object's owners
  * requires permission to delete it. Setting `blockOwnerDeletion` requires permission to update the owner's finalizers.
  * Disabled by default.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/gc
  */
 import { forbidden, type KubeObject } from "#api/index.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";

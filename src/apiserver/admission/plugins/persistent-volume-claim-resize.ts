@@ -1,6 +1,8 @@
 /**
  * PersistentVolumeClaimResize: allows a bound PVC to request more storage only if its StorageClass allows volume
  * expansion.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/storage/persistentvolume/resize
  */
 import { compareQuantities, forbidden, tryParseQuantity, zeroQuantity } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";

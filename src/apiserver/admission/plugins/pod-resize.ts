@@ -1,4 +1,8 @@
-/** PodResizeValidator: rejects a resize that would not fit on the pod's node even if the node were empty. */
+/**
+ * PodResizeValidator: rejects a resize that would not fit on the pod's node even if the node were empty.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/podresize
+ */
 import { ApiError, forbidden, parseQuantity, podAmounts, quantityMilliValue, quantityValue } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";

@@ -1,6 +1,8 @@
 /**
  * PodTopologyLabels: copies the node's zone and region labels to a pod when it is bound, so that containers can read
  * them through the downward API. The labels are set on the Binding, and the binding handler copies them to the pod.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/podtopologylabels
  */
 import type { Binding, Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";

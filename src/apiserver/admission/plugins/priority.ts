@@ -1,5 +1,7 @@
 /**
  * Priority: sets a pod's priority and preemption policy from its PriorityClass, and allows at most one default class.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/priority
  */
 import { forbidden } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

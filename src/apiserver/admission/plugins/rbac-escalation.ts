@@ -2,6 +2,8 @@
  * RBACEscalation: prevents users from granting permissions that they do not hold. Writing a role requires all its
  * permissions or the `escalate` verb. Writing a binding requires all its role's permissions or the `bind` verb on that
  * role.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/rbac
  */
 import { forbidden, notFound, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import type { ClusterRole, PolicyRule, Role, RoleBinding, RoleRef } from "#api/types/rbac.v1.ts";

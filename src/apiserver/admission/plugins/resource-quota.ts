@@ -1,6 +1,8 @@
 /**
  * ResourceQuota: allows the configured `limitedResources` only in namespaces that have a quota for them. The registry
  * charges the quotas (`registry/lifecycle/quota.ts`).
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/resourcequota
  */
 import {
   type CountedObject,

@@ -1,4 +1,8 @@
-/** RuntimeClass: applies a RuntimeClass's overhead, node selector and tolerations to its pods. */
+/**
+ * RuntimeClass: applies a RuntimeClass's overhead, node selector and tolerations to its pods.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/runtimeclass
+ */
 import { forbidden, semanticallyEqual } from "#api/index.ts";
 import type { Pod, Toleration } from "#api/types/core.v1.ts";
 import type { RuntimeClass } from "#api/types/node.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * ServiceAccount: assigns every pod a ServiceAccount from its namespace and, unless disabled, mounts the account's
  * token. If the account asks for it, restricts the pod to the Secrets that the account lists.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/serviceaccount
  */
 import { mirrorAnnotation, forbidden } from "#api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * StorageObjectInUseProtection: adds a finalizer to PVCs, volumes and VolumeAttributesClasses, which a controller
  * removes once they are no longer in use.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/storage/storageobjectinuseprotection
  */
 import { lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin } from "../plugin.ts";

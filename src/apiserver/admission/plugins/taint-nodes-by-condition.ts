@@ -1,5 +1,7 @@
 /**
  * TaintNodesByCondition: taints a new node so that it runs no pods until the node controller has seen it become ready.
+ *
+ * @see k8s.io/kubernetes/plugin/pkg/admission/nodetaint
  */
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";

@@ -1,4 +1,8 @@
-/** MutatingAdmissionPolicy: applies policies in sequence, so each sees the changes made by earlier ones. */
+/**
+ * MutatingAdmissionPolicy: applies policies in sequence, so each sees the changes made by earlier ones.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/policy/mutating
+ */
 import { assert, equalJson } from "#lib/base/index.ts";
 import { ApiError, forbidden, kinds, type KubeObject } from "#api/index.ts";
 import type { MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";

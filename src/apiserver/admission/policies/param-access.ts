@@ -1,6 +1,8 @@
 /**
  * AdmissionPolicyParamAccess: to write a policy or a binding, a user must be allowed to read the parameter objects that
  * it names. Otherwise the messages and decisions of the policy would reveal their content.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/admissionregistration
  */
 import { equalJson, lookupTable } from "#lib/base/index.ts";
 import { forbiddenField, invalid } from "#api/index.ts";

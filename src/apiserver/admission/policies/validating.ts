@@ -1,4 +1,8 @@
-/** ValidatingAdmissionPolicy: evaluates policies, and denies, warns or audits on failure as their bindings specify. */
+/**
+ * ValidatingAdmissionPolicy: evaluates policies, and denies, warns or audits on failure as their bindings specify.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/policy/validating
+ */
 import { ApiError, forbidden, kinds, type ResourceDefinition } from "#api/index.ts";
 import type {
   ValidatingAdmissionPolicy,

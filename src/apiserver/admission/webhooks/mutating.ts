@@ -1,6 +1,8 @@
 /**
  * MutatingAdmissionWebhook: calls the matching webhooks in sequence, so each sees the changes made by earlier ones. A
  * webhook with `reinvocationPolicy: IfNeeded` is called again if the object changes after its first call.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/webhook/mutating
  */
 import { equalJson } from "#lib/base/index.ts";
 import { applyPatch, internalError, kinds, type KubeObject, type ResourceDefinition } from "#api/index.ts";

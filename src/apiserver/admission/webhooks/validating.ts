@@ -1,4 +1,8 @@
-/** ValidatingAdmissionWebhook: calls all matching webhooks in parallel. Any denial rejects the request. */
+/**
+ * ValidatingAdmissionWebhook: calls all matching webhooks in parallel. Any denial rejects the request.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/webhook/validating
+ */
 import { kinds } from "#api/index.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 import { callWebhook, matchWebhook, mayMatchWebhooks, type WebhookInvocation } from "./call-webhook.ts";

@@ -1,4 +1,8 @@
-/** Authenticates JWTs of the configured issuers, such as the id tokens of OpenID Connect. */
+/**
+ * Authenticates JWTs of the configured issuers, such as the id tokens of OpenID Connect.
+ *
+ * @see k8s.io/apiserver/plugin/pkg/authenticator/token/oidc
+ */
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { unverifiedClaims, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";

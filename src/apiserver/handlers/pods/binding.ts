@@ -1,4 +1,8 @@
-/** `POST pods/x/binding` and `POST bindings`: assigns a pod to a node. */
+/**
+ * `POST pods/x/binding` and `POST bindings`: assigns a pod to a node.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/core/pod/storage
+ */
 import {
   badRequest,
   checkDns1123Subdomain,

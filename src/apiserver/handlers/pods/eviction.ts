@@ -1,6 +1,8 @@
 /**
  * `POST pods/x/eviction`: a deletion that a PodDisruptionBudget may reject. The budget update, the pod condition and
  * the deletion are one transaction, so a failed eviction changes nothing.
+ *
+ * @see k8s.io/kubernetes/pkg/registry/core/pod/storage
  */
 import { formatTime, invalid, invalidValue, type KubeObject, methodNotAllowed, setCondition } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

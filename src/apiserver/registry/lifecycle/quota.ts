@@ -2,6 +2,8 @@
  * Charges ResourceQuotas. The transaction that writes an object also adds its usage to the namespace's quotas, so
  * `status.used` is exact at every revision. Only the quota controller subtracts deletions. On this server, writes in
  * one namespace are serialized. A concurrent write on another server causes a conflict.
+ *
+ * @see k8s.io/apiserver/pkg/admission/plugin/resourcequota
  */
 import {
   checkQuota,

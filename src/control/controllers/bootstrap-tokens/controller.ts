@@ -1,4 +1,8 @@
-/** Deletes expired bootstrap tokens, and signs the `cluster-info` ConfigMap with the valid ones. */
+/**
+ * Deletes expired bootstrap tokens, and signs the `cluster-info` ConfigMap with the valid ones.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/bootstrap
+ */
 import { isReason, keyOf, semanticallyEqual } from "#api/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";

@@ -1,6 +1,8 @@
 /**
  * CertificateSigningRequest controllers: they approve requests from the cluster's kubelets, sign approved requests for
  * the `kubernetes.io/…` signers, and delete old requests.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/certificates
  */
 import { readRequestedCertificate, requestPem } from "#api/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";

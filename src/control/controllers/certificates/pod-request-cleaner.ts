@@ -1,6 +1,8 @@
 /**
  * Deletes PodCertificateRequests after 15 minutes. By then the kubelet has either received its certificate or will
  * submit a new request.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/certificates/cleaner
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { parseTime } from "#api/index.ts";

@@ -1,6 +1,8 @@
 /**
  * Fills each ClusterRole that has an `aggregationRule` (`admin`, `edit`, `view`) with the rules of the ClusterRoles it
  * selects.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/clusterroleaggregation
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";

@@ -1,4 +1,8 @@
-/** Accepts CRD names, and deletes a CRD's custom resources before the CRD itself is removed. */
+/**
+ * Accepts CRD names, and deletes a CRD's custom resources before the CRD itself is removed.
+ *
+ * @see k8s.io/apiextensions-apiserver/pkg/controller
+ */
 import { equalJson } from "#lib/base/index.ts";
 import { formatTime, isConditionTrue, type KubeObject, parseTime, resources, setCondition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";

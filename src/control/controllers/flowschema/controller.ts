@@ -1,4 +1,8 @@
-/** Maintains the Dangling condition of FlowSchemas, which reports a missing priority level. */
+/**
+ * Maintains the Dangling condition of FlowSchemas, which reports a missing priority level.
+ *
+ * @see k8s.io/apiserver/pkg/util/flowcontrol
+ */
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { writeStatus } from "../shared/writes.ts";

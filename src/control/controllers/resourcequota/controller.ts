@@ -3,6 +3,8 @@
  * but only this controller accounts for deletions. The controller reads the quota, lists the objects, and then writes
  * the count only if the quota is unchanged. A concurrent creation changes the quota, so the count never misses that
  * object.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/resourcequota
  */
 import { type CountedObject, type DeviceLookup, keyOf, type KubeObject } from "#api/index.ts";
 import type { ResourceQuota } from "#api/types/core.v1.ts";

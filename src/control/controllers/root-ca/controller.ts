@@ -1,4 +1,8 @@
-/** Publishes the cluster CA to every namespace, in the ConfigMap that pods mount with their ServiceAccount token. */
+/**
+ * Publishes the cluster CA to every namespace, in the ConfigMap that pods mount with their ServiceAccount token.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/certificates/rootcacertpublisher
+ */
 import { isNamespaceTerminating, isReason, semanticallyEqual } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";

@@ -1,4 +1,8 @@
-/** Publishes the cluster's CA as the ClusterTrustBundle of the signer `kubernetes.io/kube-apiserver-serving`. */
+/**
+ * Publishes the cluster's CA as the ClusterTrustBundle of the signer `kubernetes.io/kube-apiserver-serving`.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/certificates/clustertrustbundlepublisher
+ */
 import { ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { fnv1a32 } from "#api/index.ts";
 import { type ControllerDescriptor, watch } from "../controller.ts";

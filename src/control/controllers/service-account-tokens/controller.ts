@@ -2,6 +2,8 @@
  * Populates `kubernetes.io/service-account-token` Secrets with a token for the named ServiceAccount, for clients that
  * cannot use TokenRequest. The token is bound to the Secret, so deleting the Secret revokes it. The controller never
  * creates these Secrets itself.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/serviceaccount
  */
 import { keyOf } from "#api/index.ts";
 import type { TokenRequest } from "#api/types/authentication.v1.ts";

@@ -1,4 +1,8 @@
-/** Creates the `default` ServiceAccount in every namespace, for pods that do not specify one. */
+/**
+ * Creates the `default` ServiceAccount in every namespace, for pods that do not specify one.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/serviceaccount
+ */
 import { isNamespaceTerminating, isReason } from "#api/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";

@@ -1,6 +1,8 @@
 /**
  * Rewrites all objects of a resource so that they are stored in the current storage version. Then sets the CRD's
  * `storedVersions` to only that version, so that older versions can be removed.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/storageversionmigrator
  */
 import { type Client, type DiscoveredResource, discoverResources, resourceReferences } from "#api/client/index.ts";
 import { formatTime, isConditionTrue, isReason, type KubeObject, parseTime, setCondition } from "#api/index.ts";

@@ -1,6 +1,8 @@
 /**
  * Type-checks the expressions of ValidatingAdmissionPolicies against the kinds they match, and reports errors in their
  * status.
+ *
+ * @see k8s.io/kubernetes/pkg/controller/validatingadmissionpolicystatus
  */
 import { groupVersion, typeOf, typeOfKind } from "#api/index.ts";
 import type { ExpressionWarning, ValidatingAdmissionPolicy } from "#api/types/admissionregistration.v1.ts";

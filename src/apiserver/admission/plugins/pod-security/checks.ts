@@ -1,4 +1,8 @@
-/** The checks of the Pod Security Standards, with upstream's messages. Pure. */
+/**
+ * The checks of the Pod Security Standards, with upstream's messages. Pure.
+ *
+ * @see k8s.io/pod-security-admission/policy
+ */
 import { containerOptionsOf } from "#api/index.ts";
 import type { Container, PodSpec } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";

@@ -1,6 +1,8 @@
 /**
  * PodSecurity: rejects pods that violate their namespace's `enforce` level, warns about violations of its `warn` level,
  * and records violations of its `audit` level in the audit log.
+ *
+ * @see k8s.io/pod-security-admission/admission
  */
 import { forbidden, invalid, type KubeObject } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
