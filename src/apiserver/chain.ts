@@ -358,7 +358,7 @@ const authorizeRequest =
       const decision = deciding instanceof Promise ? await deciding : deciding;
       if (context.audit !== undefined) noteDecision(context.audit, decision);
       if (decision.allowed) continue;
-      // Clients retry a 500, but give up on a 403. The webhook's error is only logged, because it reveals the webhook's address.
+      // Clients retry a 500, but give up on a 403. The cause is only logged, because it contains an address.
       if (decision.error !== undefined) throw internalError(new Error("an authorization webhook failed"));
       throw denial(context.user, attributes, decision.reason);
     }

@@ -47,7 +47,10 @@ function extendedUsage(className: string, count: Quantity, lookup: DeviceLookup)
   return new Map([classPrefix + className, ...(explicit ? [explicit] : [])].map((name) => [`requests.${name}`, count]));
 }
 
-/** Returns the pod whose requests the claim was created for. Anyone can forge the annotation, so a pod pays for only one claim. */
+/**
+ * Returns the pod whose requests the claim was created for. Anyone can forge the annotation, so a pod pays for only one
+ * claim.
+ */
 function payingPod(claim: ResourceClaim, lookup: DeviceLookup): Pod | undefined {
   const ownerOf = (each: ResourceClaim) =>
     each.metadata.annotations?.[extendedClaimAnnotation] === "true" ? controllerOf(each) : undefined;

@@ -11,7 +11,10 @@ import type { VersionedRequest } from "../versioned-request.ts";
 const reviewVersion = "admission.k8s.io/v1";
 const betaVersion = "admission.k8s.io/v1beta1";
 
-/** Returns the apiVersion for the first supported entry of `admissionReviewVersions`. Both versions have the same fields. */
+/**
+ * Returns the apiVersion for the first supported entry of `admissionReviewVersions`. Both versions have the same
+ * fields.
+ */
 export const preferredVersion = (accepted: readonly string[] = []): string =>
   accepted.find((each) => each === "v1" || each === "v1beta1") === "v1beta1" ? betaVersion : reviewVersion;
 

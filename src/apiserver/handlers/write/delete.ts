@@ -84,7 +84,9 @@ export async function deleteCollection(request: ResourceRequest): Promise<Respon
   return listResponse({ ...parts, context, definition }, entries, { resourceVersion: metadata.resourceVersion });
 }
 
-/** As upstream, the cleanup of a deleted CRD bypasses admission, because the operator's webhook is often gone by then. */
+/**
+ * As upstream, the cleanup of a deleted CRD bypasses admission, because the operator's webhook is often gone by then.
+ */
 const isCrdCleanup = ({ definition, context }: ResourceRequest): boolean =>
   definition.custom?.isTerminating() === true &&
   context.user.username === controllerUser("customresourcedefinition-controller").username;

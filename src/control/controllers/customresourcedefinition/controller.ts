@@ -103,7 +103,10 @@ async function cleanUp(client: Client, definition: CustomResourceDefinition, now
   if (written === undefined) return { requeueAfterMs: pollMs };
 }
 
-/** Returns the reason that the CRD cannot have objects. If it overlaps a built-in resource, the objects at its path are not its own. */
+/**
+ * Returns the reason that the CRD cannot have objects. If it overlaps a built-in resource, the objects at its path are
+ * not its own.
+ */
 function whyUnserved({ spec: { group, names }, status }: CustomResourceDefinition) {
   if (resources.some((each) => each.group === group && (each.plural === names.plural || each.kind === names.kind))) {
     return { reason: "OverlappingBuiltInResource", message: "instances overlap with built-in resources in storage" };

@@ -43,7 +43,9 @@ export function countsKind({ spec }: ResourceQuota, kind: CountedKind): boolean 
   return Object.keys(spec?.hard ?? {}).some((name) => appliesToKind(kind, name));
 }
 
-/** Returns undefined if the status is up to date. The resources of `unlisted` kinds keep their previous usage, if any. */
+/**
+ * Returns undefined if the status is up to date. The resources of `unlisted` kinds keep their previous usage, if any.
+ */
 export function plannedStatus(
   { spec, status }: ResourceQuota,
   objects: readonly CountedObject[],
