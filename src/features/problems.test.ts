@@ -648,8 +648,11 @@ test("critical problems come first, and the newest Warning explains a state", ()
 
 test("a pod that initializes again after a reboot blames neither its probe nor its node", () => {
   const rebooted = pod("a", waiting("PodInitializing"));
-  const message = "containers with incomplete status: [migrate]";
-  rebooted.status.conditions.push(condition("Initialized", "False", { message }));
+  const message = "init container migrate is still running";
+  rebooted.status.conditions.push(condition("Initialized", "True"));
+  Object.assign(rebooted.status, {
+    initContainerStatuses: [{ name: "migrate", restartCount: 1, state: { running: {} } }],
+  });
   expect(find({ pods: [rebooted], events: [event("a", "NodeNotReady")] })).toMatchObject([
     { code: "PodNotStarted", detail: message },
   ]);

@@ -9,8 +9,8 @@ import type { DiskSpace, DnsConfig, HugePages } from "#node/runtime/index.ts";
 
 export interface KubeletHost {
   readonly storage: StorageHost;
-  /** Returns undefined for a missing file. Reads at most `maxBytes`. */
-  readFile(path: string, maxBytes?: number): Promise<Uint8Array | undefined>;
+  /** Returns undefined for a missing file. Reads at most `maxBytes`, from the start or the end. */
+  readFile(path: string, maxBytes?: number, from?: "end"): Promise<Uint8Array | undefined>;
   /** Creates missing parents, and replaces the file atomically and durably, at the cost of two fsyncs. */
   writeFile(path: string, content: Uint8Array | string, mode: number): Promise<void>;
   /** Creates missing parents. Keeps the inode, which containers may have mounted, and does not sync. */

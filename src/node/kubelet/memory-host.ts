@@ -164,9 +164,10 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
     onTcp: ({ host: name, port }) => {
       throw refused(`${name}:${port}`);
     },
-    async readFile(path, maxBytes) {
+    async readFile(path, maxBytes, from) {
       const content = files.get(path);
-      return content === undefined ? undefined : new TextEncoder().encode(content).subarray(0, maxBytes);
+      const bytes = content === undefined ? undefined : new TextEncoder().encode(content);
+      return from === "end" && maxBytes ? bytes?.subarray(-maxBytes) : bytes?.subarray(0, maxBytes);
     },
     writeFile: put,
     writeFileInPlace: put,

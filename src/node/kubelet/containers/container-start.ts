@@ -17,8 +17,8 @@ import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost, Machine } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
-import { containerHashAnnotation, instancesOf, reportedStatus } from "../pod/plan.ts";
-import { containerHash, specOf } from "../pod/pod-spec.ts";
+import { containerHashAnnotation, instancesOf, reportedStatus, type StopRequest } from "../pod/plan.ts";
+import { containerHash, graceSecondsOf, specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHook } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
@@ -68,6 +68,8 @@ export interface StartRequest {
   readonly network: Promise<string | undefined>;
   /** Aborted when the pod terminates. */
   readonly signal: AbortSignal;
+  /** See `ContainerStops.stop`. */
+  readonly stop: (request: StopRequest) => Promise<void> | undefined;
 }
 
 /** Retry delay after any failure other than a failed pull. A ConfigMap or Secret change triggers an earlier retry. */
@@ -119,8 +121,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     await options.logs
       .link(pod, container, { id: created, attempt: request.attempt })
       .catch((error: unknown) => world.log.warn("failed to create the log symlink for log collectors", { error }));
-    await runPostStart(request, created);
-    return undefined;
+    return runPostStart(request, created);
   }
 
   /** Pulls the images of the container's image volumes, then its own image, which it returns. */
@@ -255,22 +256,21 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
    * The container counts as started only after its postStart hook. If the hook fails, the container is killed, and
    * restarts as if it had crashed.
    */
-  async function runPostStart({ pod, container, facts }: StartRequest, containerId: string): Promise<void> {
+  async function runPostStart(
+    { pod, container, facts, stop }: StartRequest,
+    containerId: string,
+  ): Promise<StartFailure | undefined> {
     const hook = container.lifecycle?.postStart;
-    if (!hook) return;
+    if (!hook) return undefined;
     const target = { pod, container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
     const { ok, output, isRefused } = await runHook({ world, runtime, host }, hook, target);
-    if (ok) return;
-    events.container(
-      pod,
-      container,
-      "Warning",
-      "FailedPostStartHook",
-      isRefused ? `PostStartHook failed: ${output}` : "PostStartHook failed",
-    );
+    if (ok) return undefined;
+    const message = isRefused ? `PostStartHook failed: ${output}` : "PostStartHook failed";
+    events.container(pod, container, "Warning", "FailedPostStartHook", message);
     world.log.warn("postStart hook failed", { pod: pod.metadata.name, container: container.name, output });
-    events.container(pod, container, "Normal", "Killing", "FailedPostStartHook");
-    await runtime.stopContainer(containerId, Number(specOf(pod).terminationGracePeriodSeconds ?? 30));
+    const deadlineMs = world.clock.now() + graceSecondsOf(pod) * 1000;
+    await stop({ containerId, name: container.name, deadlineMs, reason: "PostStartHookFailed" });
+    return { step: "start", reason: "PostStartHookError", message, retryAtMs: world.clock.now() };
   }
 
   return async (request) => {

@@ -3,12 +3,14 @@ import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ContainerStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
-import { findContainer } from "../pod/pod-spec.ts";
+import { containersOf, findContainer } from "../pod/pod-spec.ts";
 
 export const terminationMessageFile = (podDirectory: string, container: string, attempt: number): string =>
   `${generatedPathsOf(podDirectory).containers}/${container}/${attempt}`;
 
 const messageBytesMax = 4096;
+/** Divided equally among the containers. */
+const podBytesMax = 12 * 1024;
 const logLinesMax = 80;
 const logBytesMax = 2048;
 
@@ -47,10 +49,13 @@ export class TerminationMessages {
   async #messageOf(pod: Pod, container: Container, { id, name, attempt, exitCode }: ContainerStatus): Promise<string> {
     const { host, runtime, podDirectory } = this.#options;
     const file = terminationMessageFile(podDirectory(pod.metadata.uid!), name, attempt);
-    const bytes = await host.readFile(file, messageBytesMax);
+    const bytes = await host.readFile(file, messageBytesMax, "end");
     const text = bytes ? new TextDecoder().decode(bytes) : "";
     const wantsLog = container.terminationMessagePolicy === "FallbackToLogsOnError";
-    return text === "" && wantsLog && exitCode !== 0 ? readLogTail(runtime, id) : text;
+    const message = text === "" && wantsLog && exitCode !== 0 ? await readLogTail(runtime, id) : text;
+    return new TextDecoder().decode(
+      new TextEncoder().encode(message).subarray(0, podBytesMax / containersOf(pod).length),
+    );
   }
 }
 

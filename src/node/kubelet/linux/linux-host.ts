@@ -38,12 +38,13 @@ export function createLinuxHost(options: {
   const storage = createStorageHost(options.agentCommand, options.diskReserves, options.directory);
   return {
     storage,
-    async readFile(path, maxBytes) {
+    async readFile(path, maxBytes, from) {
       if (maxBytes === undefined) return readFile(path).catch(undefinedIfMissing);
       const file = await open(path).catch(undefinedIfMissing);
       if (!file) return undefined;
       try {
-        const { bytesRead, buffer } = await file.read({ buffer: new Uint8Array(maxBytes) });
+        const position = from === "end" ? Math.max(0, (await file.stat()).size - maxBytes) : null;
+        const { bytesRead, buffer } = await file.read(new Uint8Array(maxBytes), 0, maxBytes, position);
         return buffer.subarray(0, bytesRead);
       } finally {
         await file.close();

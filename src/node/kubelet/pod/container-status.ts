@@ -10,11 +10,13 @@ import type {
 import type { ContainerStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import { isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import {
+  hasEnded,
   hasInitialized,
   instancesOf,
   isHooked,
   isOfEndedRound,
   isRestarted,
+  killedExitCode,
   type PodPlan,
   type PodView,
   reportedStatus,
@@ -34,7 +36,7 @@ export interface ContainerStatusInput {
 }
 
 export const unknownEnd: ContainerStateTerminated = {
-  exitCode: 137,
+  exitCode: killedExitCode,
   reason: "ContainerStatusUnknown",
   message: "The container could not be located when the pod was terminated",
 };
@@ -45,7 +47,7 @@ export function containerStatusOf(input: ContainerStatusInput, target: Container
   const latest = instancesOf(view.containers, container.name)[0];
   const reported = reportedStatus(view.pod, container.name);
   const { state, lastState } = statesOf(input, target, reported);
-  const probes = state.running && latest ? view.probes(latest.id) : { started: false, ready: false };
+  const probes = latest?.state === "running" ? view.probes(latest.id) : { started: false, ready: false };
   const started = probes.started && !isHooked(view, target);
   // A deleted pod stays ready, because its endpoints are marked as terminating and are used only as a last resort.
   // Endpoints do not reflect any other reason for stopping, so a pod that stops for another reason is reported as
@@ -127,7 +129,8 @@ function stateWithoutInstance(
   const { view } = input;
   const lastState = reported?.lastState ?? {};
   const isPodOver = view.termination !== undefined || input.plan.finished || isTerminalPhase(view.pod.status?.phase);
-  const isOver = isPodOver || role === "ephemeral";
+  const isDone = role === "app" ? hasEnded(view, { container, role }) : role === "init" && hasInitialized(view);
+  const isOver = isPodOver || isDone || role === "ephemeral";
   if (reported?.state?.terminated && isOver) return { state: reported.state, lastState };
   const ran = reported?.state?.running ?? reported?.state?.terminated;
   if (ran) {
@@ -167,7 +170,7 @@ function stateOf(input: ContainerStatusInput, container: ContainerStatus): Conta
 }
 
 function terminatedState(input: ContainerStatusInput, container: ContainerStatus): ContainerStateTerminated {
-  const message = input.terminationMessages.get(container.id) || container.message;
+  const message = [container.message, input.terminationMessages.get(container.id)].filter(Boolean).join(": ");
   return {
     exitCode: container.exitCode,
     ...(container.signal ? { signal: container.signal } : {}),

@@ -3,17 +3,13 @@
  * This class tracks the deadlines, because a later stop request may have an earlier deadline.
  */
 import { gracePeriodOverrideOf } from "#api/index.ts";
-import type { Container, Pod } from "#api/types/core.v1.ts";
-import { timerMsMax } from "#lib/base/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { errorMessage, exactBackoffMs, sleep, timerMsMax } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { type HandlerDependencies, runHook } from "../probes/handlers.ts";
-import { graceSecondsMin, type PodAction, type StopReason } from "./plan.ts";
+import { graceSecondsMin, type StopReason, type StopRequest } from "./plan.ts";
 import { findContainer } from "./pod-spec.ts";
-
-export type StopRequest = Pick<
-  Extract<PodAction, { type: "stopContainer" }>,
-  "containerId" | "name" | "deadlineMs" | "reason"
->;
+import { callBackoff } from "./restart-backoff.ts";
 
 export interface ContainerStopsOptions extends HandlerDependencies {
   readonly events: KubeletEvents;
@@ -21,7 +17,10 @@ export interface ContainerStopsOptions extends HandlerDependencies {
 }
 
 /** The Killing Event's message for each stop reason. */
-const killingMessage: Readonly<Record<Exclude<StopReason, "SandboxGone">, (name: string) => string>> = {
+const killingMessage: Readonly<Record<StopReason, (name: string) => string>> = {
+  SandboxGone: (name) => `Stopping container ${name}, because its sandbox has exited`,
+  StateUnknown: (name) => `Stopping container ${name}, because the runtime does not know its state`,
+  PostStartHookFailed: () => "FailedPostStartHook",
   StartupProbeFailed: (name) => `Container ${name} failed startup probe, will be restarted`,
   LivenessProbeFailed: (name) => `Container ${name} failed liveness probe, will be restarted`,
   SpecChanged: (name) => `Container ${name} definition changed, will be restarted`,
@@ -33,13 +32,33 @@ const killingMessage: Readonly<Record<Exclude<StopReason, "SandboxGone">, (name:
 /** A longer grace period would overflow the runtimes' timers, which round it up to whole seconds. */
 export const graceMsMax = timerMsMax - 1000;
 
+interface Stop {
+  deadlineMs: number;
+  /** Resolves when the preStop hook has ended or timed out. */
+  readonly hook: Promise<void>;
+  isInProgress: boolean;
+  attempts: number;
+}
+
 export class ContainerStops {
   readonly #options: ContainerStopsOptions;
-  /** Deadlines of the stops in progress, by container ID. */
-  readonly #deadlines = new Map<string, number>();
+  /** Keyed by container ID. Kept until the container is removed, so that a retry repeats neither hook nor grace period. */
+  readonly #stops = new Map<string, Stop>();
 
   constructor(options: ContainerStopsOptions) {
     this.#options = options;
+  }
+
+  /** Starts the container's preStop hook, unless it has been started before. Sends no signal. */
+  prepare(pod: Pod, request: StopRequest): void {
+    const { containerId, name, reason, deadlineMs } = request;
+    if (this.#stops.has(containerId)) return;
+    const { world, events } = this.#options;
+    events.container(pod, { name }, "Normal", "Killing", killingMessage[reason](name));
+    const hook = this.#runPreStop(pod, request).catch((error: unknown) =>
+      world.log.warn("failed to run a preStop hook", { container: name, error }),
+    );
+    this.#stops.set(containerId, { deadlineMs, hook, isInProgress: false, attempts: 0 });
   }
 
   /**
@@ -47,54 +66,59 @@ export class ContainerStops {
    * returns undefined.
    */
   stop(pod: Pod, request: StopRequest): Promise<void> | undefined {
-    const { containerId, deadlineMs } = request;
-    const known = this.#deadlines.get(containerId);
-    if (known === undefined) {
-      this.#deadlines.set(containerId, deadlineMs);
-      return this.#run(pod, request).finally(() => this.#deadlines.delete(containerId));
+    this.prepare(pod, request);
+    const stop = this.#stops.get(request.containerId)!;
+    if (request.deadlineMs < stop.deadlineMs) {
+      stop.deadlineMs = request.deadlineMs;
+      // The hook may run until the former deadline, so do not wait for it.
+      this.#signal(pod, request, stop).catch(() => undefined);
     }
-    if (deadlineMs < known) {
-      this.#deadlines.set(containerId, deadlineMs);
-      this.#stopNow(containerId).catch(() => undefined);
-    }
-    return undefined;
+    if (stop.isInProgress) return undefined;
+    stop.isInProgress = true;
+    return this.#run(pod, request, stop).finally(() => (stop.isInProgress = false));
   }
 
-  async #run(pod: Pod, { containerId, name, reason }: StopRequest): Promise<void> {
-    const { runtime, events } = this.#options;
-    if (reason === "SandboxGone") return runtime.stopContainer(containerId, 0);
-    const container = findContainer(pod, name)?.container ?? { name };
-    events.container(pod, container, "Normal", "Killing", killingMessage[reason](name));
-    const isKilled = reason === "RoundEnded" || (reason === "PodTerminating" && gracePeriodOverrideOf(pod) === 0);
-    if (isKilled) return runtime.stopContainer(containerId, 0);
-    await this.#runPreStop(pod, container, containerId);
-    await this.#stopNow(containerId);
+  forget(containerId: string): void {
+    this.#stops.delete(containerId);
   }
 
-  async #runPreStop(pod: Pod, container: Container, containerId: string): Promise<void> {
+  async #run(pod: Pod, request: StopRequest, stop: Stop): Promise<void> {
     const { world, events } = this.#options;
-    const preStop = container.lifecycle?.preStop;
-    const timeoutMs = this.#remainingMs(containerId);
-    if (!preStop || timeoutMs <= 0) return;
+    await stop.hook;
+    if (stop.attempts > 0) await sleep(world.clock, exactBackoffMs(callBackoff, stop.attempts - 1));
+    stop.attempts++;
+    try {
+      await this.#signal(pod, request, stop);
+    } catch (error) {
+      events.pod(pod, "Warning", "FailedKillPod", `Failed to stop container ${request.name}: ${errorMessage(error)}`);
+      throw error;
+    }
+  }
+
+  async #runPreStop(pod: Pod, request: StopRequest): Promise<void> {
+    const { world, events } = this.#options;
+    const { name, containerId } = request;
+    const container = findContainer(pod, name)?.container;
+    const preStop = container?.lifecycle?.preStop;
+    const timeoutMs = this.#remainingMs(request);
+    if (!preStop || timeoutMs <= 0 || isKilled(pod, request)) return;
     const target = { pod, container, containerId, podIp: await this.#options.podIp(), timeoutMs };
     const { ok, output, isRefused } = await runHook(this.#options, preStop, target);
     if (ok) return;
-    events.container(
-      pod,
-      container,
-      "Warning",
-      "FailedPreStopHook",
-      isRefused ? `PreStopHook failed: ${output}` : "PreStopHook failed",
-    );
-    world.log.warn("preStop hook failed", { container: container.name, output });
+    const message = isRefused ? `PreStopHook failed: ${output}` : "PreStopHook failed";
+    events.container(pod, container, "Warning", "FailedPreStopHook", message);
+    world.log.warn("preStop hook failed", { container: name, output });
   }
 
-  #stopNow(containerId: string): Promise<void> {
-    const remainingSeconds = this.#remainingMs(containerId) / 1000;
-    return this.#options.runtime.stopContainer(containerId, Math.max(graceSecondsMin, remainingSeconds));
+  #signal(pod: Pod, request: StopRequest, stop: Stop): Promise<void> {
+    const graceSeconds = isKilled(pod, request) ? 0 : Math.max(graceSecondsMin, this.#remainingMs(stop) / 1000);
+    return this.#options.runtime.stopContainer(request.containerId, graceSeconds);
   }
 
-  #remainingMs(containerId: string): number {
-    return Math.min(this.#deadlines.get(containerId)! - this.#options.world.clock.now(), graceMsMax);
+  #remainingMs({ deadlineMs }: Pick<Stop, "deadlineMs">): number {
+    return Math.min(deadlineMs - this.#options.world.clock.now(), graceMsMax);
   }
 }
+
+const isKilled = (pod: Pod, { reason }: StopRequest): boolean =>
+  reason === "RoundEnded" || (reason === "PodTerminating" && gracePeriodOverrideOf(pod) === 0);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
+import type { Container, Pod, PodSpec, PodStatus } from "#api/types/core.v1.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { notResized } from "../resize/pod-resize.ts";
 import { isLive, planPod, type PodAction, type PodPlan, type PodView, startingKey, type VolumesState } from "./plan.ts";
@@ -36,7 +36,7 @@ class Machine {
   view(busy: ReadonlySet<string> = new Set()): PodView {
     const { nowMs, pod, termination, sandboxes, stoppedSandboxes, containers, volumes, lastStarts } = this;
     const probes = () => ({ started: true, ready: true });
-    const unused = { sandboxRetryAtMs: 0, isFinished: false, round: 0, resize: notResized, replaced: new Map() };
+    const unused = { sandboxRetryAtMs: 0, round: 0, resize: notResized, replaced: new Map() };
     return {
       nowMs,
       pod,
@@ -83,7 +83,7 @@ class Machine {
     for (const { name } of this.containers) this.exit(name, 137);
   }
 
-  phase(): string | undefined {
+  status(): PodStatus {
     const view = this.view();
     const plan = planPod(view);
     return podStatusOf({
@@ -94,7 +94,7 @@ class Machine {
       hostIps: ["192.0.2.1"],
       acceptedAtMs: 0,
       terminationMessages: new Map(),
-    }).phase;
+    });
   }
 
   perform(action: PodAction): void {
@@ -195,7 +195,8 @@ function describe_(action: PodAction): string {
     case "removeSandbox":
       return `${action.type === "stopSandbox" ? "stop" : "remove"} sandbox ${action.sandboxId}`;
     case "resize":
-      return "resize";
+    case "runPreStop":
+      return action.type;
     case "setUpVolumes":
       return "set up volumes";
     case "unmountClaims":
@@ -223,7 +224,7 @@ describe("the order of actions", () => {
     readonly spec: Partial<PodSpec>;
     readonly act?: (machine: Machine) => void;
     readonly transcript: readonly string[];
-    readonly phase: string;
+    readonly phase: PodStatus["phase"];
   }[] = [
     {
       name: "a plain pod",
@@ -340,9 +341,128 @@ describe("the order of actions", () => {
       act?.(machine);
       machine.settle();
       expect(machine.transcript).toEqual([...transcript]);
-      expect(machine.phase()).toBe(phase);
+      expect(machine.status().phase).toBe(phase);
     });
   }
+});
+
+describe("after a fault or an update", () => {
+  const initContainers = [container("i")];
+
+  function started(spec: Partial<PodSpec>): Machine {
+    const machine = new Machine(spec);
+    machine.settle();
+    return machine;
+  }
+
+  function initialized(spec: Partial<PodSpec> = {}): Machine {
+    const machine = started({ initContainers, ...spec });
+    machine.exit("i", 0);
+    machine.settle();
+    machine.pod.status = machine.status();
+    return machine;
+  }
+
+  function nextActions(machine: Machine): readonly string[] {
+    const { length } = machine.transcript;
+    machine.settle();
+    return machine.transcript.slice(length);
+  }
+
+  function changeLast(machine: Machine, change: Partial<ContainerStatus>): void {
+    machine.containers.push({ ...machine.containers.pop()!, ...change });
+  }
+
+  test("a Never pod gets no second sandbox", () => {
+    const machine = started({ restartPolicy: "Never", initContainers });
+    machine.exit("i", 0);
+    machine.killSandbox();
+    expect(nextActions(machine)).toEqual(["stop sandbox s0", "tear down volumes"]);
+    expect(machine.status().phase).toBe("Failed");
+  });
+
+  test.each([true, false])("a Never pod fails if the runtime loses its records (sandbox too: %p)", (isAll) => {
+    const machine = initialized({ restartPolicy: "Never" });
+    machine.containers = [];
+    if (isAll) machine.sandboxes = [];
+    expect(nextActions(machine).join()).not.toMatch(/start|run/);
+    expect(machine.status()).toMatchObject({
+      phase: "Failed",
+      containerStatuses: [{ state: { terminated: { reason: "ContainerStatusUnknown" } } }],
+    });
+  });
+
+  test("completed containers stay completed when their records are pruned", () => {
+    const machine = initialized({ restartPolicy: "OnFailure", containers: [container("a"), container("b")] });
+    machine.exit("a", 0);
+    const before = (machine.pod.status = machine.status());
+    machine.containers = machine.containers.filter(isLive);
+    expect(nextActions(machine)).toEqual([]);
+    expect(machine.status()).toEqual(before);
+  });
+
+  test("a container that outlives its sandbox gets its grace period before the sandbox is replaced", () => {
+    const machine = started({});
+    machine.sandboxes = [{ ...machine.sandboxes[0]!, state: "notReady" }];
+    expect(machine.plan().actions).toMatchObject([{ type: "stopContainer", deadlineMs: machine.nowMs + 30_000 }]);
+  });
+
+  test("a pod without a sandbox stays initialized", () => {
+    const machine = initialized();
+    machine.killSandbox();
+    expect(machine.status().conditions![0]).toMatchObject({ status: "False", reason: "PodSandboxNotReady" });
+    machine.settle();
+    expect(machine.status().conditions![1]).toMatchObject({ type: "Initialized", status: "True" });
+  });
+
+  test("a container in an unknown state is unready, and is restarted", () => {
+    const machine = started({});
+    changeLast(machine, { state: "unknown" });
+    expect(machine.status().containerStatuses).toMatchObject([{ ready: false }]);
+    expect(nextActions(machine)).toEqual(["stop app", "start app#1"]);
+  });
+
+  test("a new image does not interrupt an init container", () => {
+    const machine = started({ initContainers });
+    changeLast(machine, { annotations: { "io.kubernetes.container.hash": "old" } });
+    expect(nextActions(machine)).toEqual([]);
+  });
+
+  test.each([
+    ["Always", "start i#1"],
+    ["Never", "stop sandbox s0"],
+  ] as const)("an OOM kill fails an init container that exits with 0 (%s)", (restartPolicy, action) => {
+    const machine = started({ initContainers, restartPolicy });
+    changeLast(machine, { state: "exited", reason: "OOMKilled" });
+    expect(nextActions(machine)[0]).toBe(action);
+  });
+
+  test("a sidecar that has started once does not hold up initialization", () => {
+    const machine = started({ initContainers: [container("s", { restartPolicy: "Always" }), container("i")] });
+    machine.failing.add("s");
+    machine.exit("s", 1);
+    machine.exit("i", 0);
+    expect(nextActions(machine)).toContain("start app#0");
+  });
+
+  test.each([
+    ["1Gi", []],
+    ["2Gi", ["start app#6"]],
+  ])("only a resize ends the restart backoff (%s)", (memory, expected) => {
+    const machine = started({ containers: [container("app", { resources: { limits: { memory } } })] });
+    changeLast(machine, { attempt: 5, annotations: { "kubun.dev/size": '{"own":{"limits":{"memory":"1Gi"}}}' } });
+    machine.exit("app", 137);
+    expect(nextActions(machine)).toEqual(expected);
+  });
+
+  test("a pod that is deleted before it starts reports its first init container as terminated", () => {
+    const machine = new Machine({ initContainers: [container("i"), container("j")] });
+    machine.termination = { deadlineMs: 0 };
+    expect(machine.status().initContainerStatuses).toMatchObject([
+      { state: { terminated: { exitCode: 137 } } },
+      { state: { waiting: {} } },
+    ]);
+  });
 });
 
 test("one container starts at a time", () => {

@@ -6,7 +6,7 @@
  *                                      │ backoff                                        │ backoff, probes
  * all app containers exited for good, or an init container failed ──► finished ──┐
  * deleted, past its deadline, rejected, gone from the API ───────────────────────┴─► terminating
- * terminating: stop apps ──► stop sidecars in reverse ──► stop sandbox ──► tear down volumes ──► terminated
+ * terminating: all hooks, stop apps ──► stop sidecars in reverse ──► stop sandbox ──► tear down volumes ──► terminated
  * node shutdown: keep serving ──► stop containers and sandbox as above ──► unmount claims ──► suspended
  * ```
  *
@@ -24,8 +24,9 @@ import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api
 import { containerOptionsOf, fenceAfterMs, parseTime, staysDown } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
+import { isResized } from "../resize/sizes.ts";
 import { type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
-import { roundOf } from "./rounds.ts";
+import { hasRounds, roundOf } from "./rounds.ts";
 import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";
 import type { LastStart } from "./start-history.ts";
 import { formatGoDuration } from "../duration.ts";
@@ -55,8 +56,8 @@ export interface PodView {
   readonly isStale?: boolean;
   /** The pod is fenced, and its newest sandbox's fence has not expired. */
   readonly holdsFence?: boolean;
-  /** An earlier plan found that the pod had finished. The pod stays finished even if sidecars exit later. */
-  readonly isFinished: boolean;
+  /** When a plan first found that the pod had finished. The pod stays finished even if sidecars exit later. */
+  readonly finishedAtMs?: number | undefined;
   /** Set once the pod must terminate: it was deleted, is gone from the API, or was failed by the kubelet. */
   readonly termination: Termination | undefined;
   /** Set while the node shuts down. */
@@ -134,22 +135,23 @@ export type PodAction =
       /** The backoff that applies to the next restart. */
       readonly backoff?: Backoff;
     }
-  | {
-      readonly type: "stopContainer";
-      readonly key: string;
-      readonly containerId: string;
-      readonly name: string;
-      readonly deadlineMs: number;
-      readonly reason: StopReason;
-    }
+  | ({ readonly type: "stopContainer"; readonly key: string } & StopRequest)
+  /** Starts the hook of a sidecar that may not be signaled yet. */
+  | ({ readonly type: "runPreStop"; readonly key: string } & StopRequest)
   | { readonly type: "removeContainer"; readonly key: string; readonly containerId: string };
 
-/**
- * `SandboxGone` means that the container died with its sandbox, but the runtime still lists it. With that reason or
- * `RoundEnded`, there is no preStop hook and no grace period.
- */
+export interface StopRequest {
+  readonly containerId: string;
+  readonly name: string;
+  readonly deadlineMs: number;
+  readonly reason: StopReason;
+}
+
+/** With `RoundEnded`, there is no preStop hook and no grace period. */
 export type StopReason =
   | "SandboxGone"
+  | "StateUnknown"
+  | "PostStartHookFailed"
   | "StartupProbeFailed"
   | "LivenessProbeFailed"
   | "SpecChanged"
@@ -184,7 +186,7 @@ const previousInstancesKept = 1;
 export function planPod(view: PodView): PodPlan {
   const builder = new PlanBuilder(view);
   if (view.termination) planTermination(builder, view.termination.deadlineMs);
-  else if (view.isFinished || isTerminalPhase(view.pod.status?.phase)) planFinish(builder);
+  else if (view.finishedAtMs !== undefined || isTerminalPhase(view.pod.status?.phase)) planFinish(builder);
   else if (isEndedByShutdown(view)) builder.fail = shutdownFailure;
   else if (!isOutOfTime(builder)) planRunning(builder);
   return builder.plan();
@@ -204,8 +206,28 @@ export const isLive = (container: ContainerStatus): boolean =>
 export function isRestarted(view: PodView, target: ContainerWithRole, exited: ContainerStatus): boolean {
   if (target.role === "ephemeral") return false;
   return (
-    shouldRestart(view.pod, target, exited.exitCode) || view.replaced.has(exited.id) || isOfEndedRound(view, exited)
+    shouldRestart(view.pod, target, exitCodeOf(target, exited)) ||
+    view.replaced.has(exited.id) ||
+    isOfEndedRound(view, exited)
   );
+}
+
+export const killedExitCode = 137;
+
+/** A script can exit with 0 although one of its commands was OOM-killed, and then it has not initialized the pod. */
+const exitCodeOf = ({ role }: ContainerWithRole, { exitCode, reason }: ContainerStatus): number =>
+  exitCode === 0 && role === "init" && reason === "OOMKilled" ? killedExitCode : exitCode;
+
+/**
+ * Returns whether an app container has exited and will not run again, not even in a new sandbox. If the runtime has lost
+ * the container's record, its reported status decides.
+ */
+export function hasEnded(view: PodView, target: ContainerWithRole): boolean {
+  const latest = instancesOf(view.containers, target.container.name)[0];
+  if (latest) return latest.state === "exited" && !isRestarted(view, target, latest);
+  const state = reportedStatus(view.pod, target.container.name)?.state;
+  const exitCode = state?.running ? killedExitCode : state?.terminated?.exitCode;
+  return exitCode !== undefined && view.round === 0 && !shouldRestart(view.pod, target, exitCode);
 }
 
 export const isOfEndedRound = ({ pod, round }: PodView, instance: ContainerStatus): boolean =>
@@ -280,11 +302,12 @@ function isOutOfTime(builder: PlanBuilder): boolean {
 function planRunning(builder: PlanBuilder): void {
   const { view } = builder;
   const sandbox = view.sandboxes[0];
-  if (hasEndedForGood(view) || hasFailedInit(view)) return planFinish(builder);
+  if (hasEndedForGood(view) || hasFailedInit(view) || hasLostOnlySandbox(view)) return planFinish(builder);
   if (view.shutdown) return planSuspension(builder, view.shutdown);
   if (sandbox?.state !== "ready") {
-    // The containers of a dead sandbox are dead, too, but the runtime may still list them as running.
-    for (const container of view.containers.filter(isLive)) kill(builder, container, "SandboxGone");
+    // With Docker and CRI, containers can outlive their sandbox.
+    const live = view.containers.filter(isLive);
+    if (live.length > 0) return stopInOrder(builder, live, graceEndMs(view, view.nowMs), "SandboxGone");
     planVolumes(builder);
     if (view.nowMs < view.sandboxRetryAtMs) return builder.wakeAt(view.sandboxRetryAtMs);
     return builder.push({ type: "runSandbox", key: "sandbox", attempt: sandbox ? sandbox.attempt + 1 : 0 });
@@ -295,7 +318,7 @@ function planRunning(builder: PlanBuilder): void {
   planVolumes(builder);
   planResize(builder);
   const ended = view.containers.filter((each) => isLive(each) && isOfEndedRound(view, each));
-  for (const container of ended) kill(builder, container, "RoundEnded");
+  for (const container of ended) builder.stop(container, { deadlineMs: view.nowMs, reason: "RoundEnded" });
   if (ended.length > 0) return;
   const isInitialized = hasInitialized(view);
   const init = planInitContainers(builder, sandbox, isInitialized);
@@ -303,9 +326,7 @@ function planRunning(builder: PlanBuilder): void {
   planEphemeralContainers(builder, sandbox);
 }
 
-function kill(builder: PlanBuilder, container: ContainerStatus, reason: "SandboxGone" | "RoundEnded"): void {
-  if (!builder.isBusy(stopKey(container))) builder.stop(container, { deadlineMs: builder.view.nowMs, reason });
-}
+const graceEndMs = ({ pod }: PodView, startMs: number): number => startMs + graceSecondsOf(pod) * 1000;
 
 function planResize(builder: PlanBuilder): void {
   const { resize, nowMs } = builder.view;
@@ -359,16 +380,20 @@ export function hasInitialized(view: PodView): boolean {
 function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInitialized: boolean): "done" | "blocked" {
   const { view } = builder;
   const inSandbox = instancesIn(view, sandbox.id);
-  for (const target of containersOf(view.pod)) {
-    if (target.role !== "init" && target.role !== "sidecar") continue;
+  const targets = containersOf(view.pod).filter(({ role }) => role === "init" || role === "sidecar");
+  const lastBegun = targets.findLastIndex(({ container }) =>
+    inSandbox.some((each) => each.name === container.name && !isOfEndedRound(view, each)),
+  );
+  for (const [index, target] of targets.entries()) {
+    const isPassed = isInitialized || index < lastBegun;
     const latest = instancesOf(inSandbox, target.container.name)[0];
     if (target.role === "sidecar") {
       planContainer(builder, sandbox, target, latest);
       const isStarted = latest?.state === "running" && view.probes(latest.id).started && !isHooked(view, target);
-      if (!isStarted && !isInitialized) return "blocked";
+      if (!isStarted && !isPassed) return "blocked";
       continue;
     }
-    if (isInitialized) continue;
+    if (isPassed) continue;
     if (latest?.state === "exited" && !isRestarted(view, target, latest)) {
       // The init container succeeded, because `hasFailedInit` has already handled any failure that is not restarted.
       continue;
@@ -388,12 +413,8 @@ export const isHooked = ({ busy }: Pick<PodView, "busy">, { container }: Contain
 
 function planAppContainers(builder: PlanBuilder, sandbox: SandboxStatus): void {
   for (const target of containersOf(builder.view.pod)) {
-    if (target.role !== "app") continue;
-    // Consider instances from all sandboxes: under OnFailure, a container that succeeded does not rerun in a new
-    // sandbox.
-    const latest = instancesOf(builder.view.containers, target.container.name)[0];
-    if (latest?.state === "exited" && !isRestarted(builder.view, target, latest)) continue;
-    planContainer(builder, sandbox, target, latest);
+    if (target.role !== "app" || hasEnded(builder.view, target)) continue;
+    planContainer(builder, sandbox, target, instancesOf(builder.view.containers, target.container.name)[0]);
   }
 }
 
@@ -415,7 +436,7 @@ function planContainer(
   target: ContainerWithRole,
   latest: ContainerStatus | undefined,
 ): void {
-  if (latest && isLive(latest)) return planReplacement(builder, target.container, latest);
+  if (latest && isLive(latest)) return planReplacement(builder, target, latest);
   const { view } = builder;
   const { name } = target.container;
   const { failure, backoff: previous } = view.lastStarts.get(name) ?? {};
@@ -442,20 +463,28 @@ function planContainer(
   });
 }
 
-function planReplacement(builder: PlanBuilder, container: Container, running: ContainerStatus): void {
+function planReplacement(builder: PlanBuilder, target: ContainerWithRole, running: ContainerStatus): void {
   const { view } = builder;
-  if (view.busy.has(startingKey(container.name))) return;
+  const { container } = target;
+  const reason = replacementReasonOf(view, target, running);
+  if (!reason || view.busy.has(startingKey(container.name)) || builder.isBusy(stopKey(running))) return;
   const { failed } = view.probes(running.id);
-  const change = isChanged(container, running) ? "SpecChanged" : view.resize.restarts.has(running.id) && "Resized";
-  const reason = failed
-    ? failed === "liveness"
-      ? "LivenessProbeFailed"
-      : "StartupProbeFailed"
-    : !view.isStale && change;
-  if (!reason || builder.isBusy(stopKey(running))) return;
-  const probe = failed === "liveness" ? container.livenessProbe : failed ? container.startupProbe : undefined;
+  const probe = failed && container[`${failed}Probe`];
   const graceSeconds = probe?.terminationGracePeriodSeconds ?? specOf(view.pod).terminationGracePeriodSeconds ?? 30;
   builder.stop(running, { deadlineMs: view.nowMs + Number(graceSeconds) * 1000, reason });
+}
+
+function replacementReasonOf(
+  view: PodView,
+  { container, role }: ContainerWithRole,
+  running: ContainerStatus,
+): StopReason | undefined {
+  if (running.state === "unknown") return "StateUnknown";
+  // An init container, such as a migration, is not interrupted for a new image.
+  if (!view.isStale && role !== "init" && isChanged(container, running)) return "SpecChanged";
+  const { failed } = view.probes(running.id);
+  if (failed) return failed === "liveness" ? "LivenessProbeFailed" : "StartupProbeFailed";
+  return !view.isStale && view.resize.restarts.has(running.id) ? "Resized" : undefined;
 }
 
 export const containerHashAnnotation = "io.kubernetes.container.hash";
@@ -482,6 +511,7 @@ function planRestart(
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
   const ended = { ...latest, restarts: latest.attempt };
   if (!view.replaced.has(latest.id) && staysDown(containerOptionsOf(view.pod, container.name), ended)) return "wait";
+  if (isResized(container, latest)) return nextBackoff(undefined, latest.finishedAtMs);
   // Being stopped by a fence is not a failure.
   if (latest.reason === "Fenced") return previous ?? nextBackoff(undefined, latest.finishedAtMs);
   // Exiting because of a reboot is not a failure either.
@@ -521,10 +551,18 @@ function hasEndedForGood(view: PodView): boolean {
   if (view.busy.has("start")) return false;
   return containersOf(view.pod)
     .filter(({ role }) => role === "app")
-    .every((target) => {
-      const latest = instancesOf(view.containers, target.container.name)[0];
-      return latest?.state === "exited" && !isRestarted(view, target, latest);
-    });
+    .every((target) => hasEnded(view, target));
+}
+
+/** A second sandbox would rerun the init containers of a pod in which nothing may run twice. */
+function hasLostOnlySandbox({ pod, sandboxes, containers }: PodView): boolean {
+  if (sandboxes[0]?.state === "ready" || specOf(pod).restartPolicy !== "Never" || hasRounds(pod)) return false;
+  const targets = containersOf(pod).filter(({ role }) => role !== "sidecar");
+  if (targets.some((target) => shouldRestart(pod, target, killedExitCode))) return false;
+  return (
+    containers.some(({ state }) => state !== "created") ||
+    targets.some(({ container }) => hasRun(reportedStatus(pod, container.name)))
+  );
 }
 
 /**
@@ -536,14 +574,15 @@ function hasFailedInit(view: PodView): boolean {
   const inSandbox = instancesIn(view, sandbox.id);
   return containersOf(view.pod).some((target) => {
     const latest = target.role === "init" ? instancesOf(inSandbox, target.container.name)[0] : undefined;
-    return latest?.state === "exited" && latest.exitCode !== 0 && !isRestarted(view, target, latest);
+    return latest?.state === "exited" && exitCodeOf(target, latest) !== 0 && !isRestarted(view, target, latest);
   });
 }
 
-/** The pod finished on its own, so its sidecars get the full grace period. */
+/** The pod finished on its own, so its sidecars share the full grace period. */
 function planFinish(builder: PlanBuilder): void {
   builder.finished = true;
-  planTermination(builder, builder.view.nowMs + graceSecondsOf(builder.view.pod) * 1000);
+  const { view } = builder;
+  planTermination(builder, graceEndMs(view, view.finishedAtMs ?? view.nowMs));
 }
 
 function planTermination(builder: PlanBuilder, deadlineMs: number): void {
@@ -568,9 +607,7 @@ function planStop(builder: PlanBuilder, deadlineMs: number): boolean {
     if (container.state === "created" && !view.busy.has("start")) removeInstance(builder, container);
   }
   const live = view.containers.filter(isLive);
-  for (const container of nextToStop(view, live, deadlineMs)) {
-    builder.stop(container, { deadlineMs, reason: "PodTerminating" });
-  }
+  stopInOrder(builder, live, deadlineMs, "PodTerminating");
   if (live.length > 0 || builder.actions.length > 0 || hasBusyBesidesStop(view)) return false;
   const sandbox = view.sandboxes.find(({ id, state }) => state === "ready" || !view.stoppedSandboxes.has(id));
   if (!sandbox) return true;
@@ -580,6 +617,22 @@ function planStop(builder: PlanBuilder, deadlineMs: number): boolean {
 }
 
 const hasBusyBesidesStop = (view: PodView): boolean => [...view.busy].some((key) => !key.startsWith("stop:"));
+
+/** Only the signals are ordered. All preStop hooks start at once, because an application may wait for a sidecar's hook. */
+function stopInOrder(
+  builder: PlanBuilder,
+  live: readonly ContainerStatus[],
+  deadlineMs: number,
+  reason: StopReason,
+): void {
+  const next = nextToStop(builder.view, live, deadlineMs);
+  for (const container of next) builder.stop(container, { deadlineMs, reason });
+  for (const { id, name } of live.filter((each) => !next.includes(each))) {
+    builder.wakeAt(deadlineMs);
+    if (findContainer(builder.view.pod, name)?.container.lifecycle?.preStop)
+      builder.push({ type: "runPreStop", key: stopKey({ id }), containerId: id, name, deadlineMs, reason });
+  }
+}
 
 /** Sidecars stop last, one at a time, in reverse start order. After the deadline, all containers stop together. */
 function nextToStop(view: PodView, live: readonly ContainerStatus[], deadlineMs: number): readonly ContainerStatus[] {

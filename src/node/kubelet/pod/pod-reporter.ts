@@ -5,9 +5,10 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isReason } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { sleep } from "#lib/base/index.ts";
+import { backoffMs, sleep } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { isStaticPod } from "./pod-spec.ts";
+import { callBackoff } from "./restart-backoff.ts";
 import type { StatusWriter } from "./status-writer.ts";
 
 export type ReportStatus = (pod: Pod, status: PodStatus) => void;
@@ -22,8 +23,6 @@ export interface PodReporterOptions {
   /** Records that the pod has ended, so that the node will not start it from its offline cache. */
   readonly recordEnd: (podUid: string) => Promise<void>;
 }
-
-const retryMs = 1000;
 
 export class PodReporter {
   readonly #base: KubeletBase;
@@ -74,7 +73,7 @@ export class PodReporter {
     const { world, client } = this.#base;
     const { name = "", namespace, uid = "" } = pod.metadata;
     await this.#options.recordEnd(uid);
-    while (!this.#isStopped) {
+    for (let retries = 0; !this.#isStopped; retries++) {
       try {
         await this.#options.statuses.written(uid);
         const options = { gracePeriodSeconds: 0, preconditions: { uid } };
@@ -84,7 +83,7 @@ export class PodReporter {
         // The object is gone, or a new pod has taken its name.
         if (isReason(error, "NotFound", "Conflict")) return;
         world.log.warn("failed to delete a terminated pod from the API", { pod: name, namespace, error });
-        await sleep(world.clock, retryMs);
+        await sleep(world.clock, backoffMs(callBackoff, retries, world.random));
       }
     }
   }

@@ -1,5 +1,12 @@
 /** Computes a PodStatus from the same `PodView` that `plan.ts` uses. */
-import { formatAmounts, formatTime, hasPodLevelResources, hasResourceClaims, podAmounts } from "#api/index.ts";
+import {
+  findCondition,
+  formatAmounts,
+  formatTime,
+  hasPodLevelResources,
+  hasResourceClaims,
+  podAmounts,
+} from "#api/index.ts";
 import type { ContainerStatus as ApiContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 import { type ContainerStatusInput, containerStatusOf, unknownEnd } from "./container-status.ts";
 import { hasInitialized, isLive, type PodView } from "./plan.ts";
@@ -43,7 +50,7 @@ export function podStatusOf(input: StatusInput): PodStatus {
     startTime: previous.startTime ?? formatTime(input.acceptedAtMs),
     qosClass: previous.qosClass ?? qosClassOf(pod),
     ...podLevelResourcesOf(view),
-    initContainerStatuses: init,
+    initContainerStatuses: phase === "Failed" ? endBegunInit(init) : init,
     containerStatuses: phase === "Failed" && isPastInit ? ofRole("app").map(endWaiting) : ofRole("app"),
     ephemeralContainerStatuses: ephemeral.length > 0 ? ephemeral : undefined,
   };
@@ -84,6 +91,12 @@ function podIpsOf({ view, plan, hostIps }: StatusInput, phase: PodStatus["phase"
 /** Marks a waiting container of a failed pod as terminated. */
 const endWaiting = (status: ApiContainerStatus): ApiContainerStatus =>
   status.state?.waiting ? { ...status, state: { terminated: unknownEnd } } : status;
+
+/** Init containers whose turn never came keep waiting. */
+function endBegunInit(statuses: readonly ApiContainerStatus[]): ApiContainerStatus[] {
+  const last = statuses.findLastIndex(({ state, lastState }) => !state?.waiting || lastState?.terminated);
+  return statuses.map((each, index) => (index <= Math.max(0, last) ? endWaiting(each) : each));
+}
 
 /**
  * Only pods with pod-level resources get `resources`. For other pods, the container statuses carry the same
@@ -137,13 +150,13 @@ function conditionsOf(input: StatusInput, { phase, ofRole }: { phase: string; of
   const { pod, nowMs } = input.view;
   const containersReady = containersReadyCondition(phase, [...ofRole("sidecar"), ...ofRole("app")]);
   const conditions: readonly OwnCondition[] = [
-    { type: "PodReadyToStartContainers", isTrue: hasUsableSandbox(input.view) },
+    sandboxCondition(input.view),
     initializedCondition(input, phase, ofRole("init", "sidecar")),
     readyCondition(pod, containersReady),
     containersReady,
     ...disruptionCondition(input),
     ...resizeConditions(input),
-    ...restartingCondition(input),
+    ...restartingCondition(input, phase),
     { type: "PodScheduled", isTrue: true },
   ];
   return conditions.map(({ type, isTrue, reason, message, generation = pod.metadata.generation }) => ({
@@ -175,9 +188,10 @@ function resizeConditions({ view: { resize, termination }, plan }: StatusInput):
 }
 
 /** True from the exit that ends a round (see `rounds.ts`) until the first container of the next round is created. */
-function restartingCondition({ view, plan }: StatusInput): readonly OwnCondition[] {
+function restartingCondition({ view, plan }: StatusInput, phase: string): readonly OwnCondition[] {
   if (!hasRounds(view.pod)) return [];
   const type = "AllContainersRestarting";
+  if (isTerminalPhase(phase)) return [terminalCondition(type, phase)];
   const { round } = view;
   const isRestarting = round > 0 && !view.containers.some((each) => roundOf(each) === round);
   if (!isRestarting || view.termination || plan.finished) return [{ type, isTrue: false }];
@@ -185,10 +199,10 @@ function restartingCondition({ view, plan }: StatusInput): readonly OwnCondition
   return [{ type, isTrue: true, reason: "RestartAllContainersStarted", message }];
 }
 
-const hasUsableSandbox = (view: PodView): boolean => {
-  const sandbox = view.sandboxes[0];
-  return sandbox?.state === "ready" && (sandbox.ips.length > 0 || specOf(view.pod).hostNetwork === true);
-};
+function sandboxCondition({ pod, sandboxes: [sandbox] }: PodView): OwnCondition {
+  const isTrue = sandbox?.state === "ready" && (sandbox.ips.length > 0 || specOf(pod).hostNetwork === true);
+  return { type: "PodReadyToStartContainers", isTrue, ...(!isTrue && { reason: "PodSandboxNotReady" }) };
+}
 
 function initializedCondition(
   input: StatusInput,
@@ -200,7 +214,8 @@ function initializedCondition(
   const sidecars = new Set(
     containersOf(input.view.pod).flatMap(({ container, role }) => (role === "sidecar" ? [container.name] : [])),
   );
-  if (hasInitialized(input.view)) return { type, isTrue: true };
+  const wasInitialized = findCondition(input.view.pod.status?.conditions, type)?.status === "True";
+  if (wasInitialized || hasInitialized(input.view)) return { type, isTrue: true };
   const incomplete = statuses.filter((each) => !(sidecars.has(each.name) ? each.started : each.ready));
   if (incomplete.length === 0) return { type, isTrue: true };
   const message = `containers with incomplete status: [${incomplete.map(({ name }) => name).join(" ")}]`;
@@ -209,13 +224,18 @@ function initializedCondition(
 
 function containersReadyCondition(phase: string, statuses: readonly ApiContainerStatus[]): OwnCondition {
   const type = "ContainersReady";
-  if (phase === "Succeeded") return { type, isTrue: false, reason: "PodCompleted" };
-  if (phase === "Failed") return { type, isTrue: false, reason: "PodFailed" };
+  if (isTerminalPhase(phase)) return terminalCondition(type, phase);
   const unready = statuses.filter(({ ready }) => !ready);
   if (unready.length === 0) return { type, isTrue: true };
   const message = `containers with unready status: [${unready.map(({ name }) => name).join(" ")}]`;
   return { type, isTrue: false, reason: "ContainersNotReady", message };
 }
+
+const terminalCondition = (type: string, phase: string): OwnCondition => ({
+  type,
+  isTrue: false,
+  reason: phase === "Failed" ? "PodFailed" : "PodCompleted",
+});
 
 function readyCondition(pod: Pod, containersReady: OwnCondition): OwnCondition {
   if (!containersReady.isTrue) return { ...containersReady, type: "Ready" };

@@ -16,7 +16,7 @@ import { parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
 import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { errorMessage, type Cancel, repeat, within } from "#lib/base/index.ts";
+import { errorMessage, type Cancel, exactBackoffMs, repeat, sleep, within } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { ContainersPart } from "../containers/containers-part.ts";
@@ -58,6 +58,7 @@ import {
 import { podStatusOf, withOwnHistory } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
 import { Replacements } from "./replacements.ts";
+import { callBackoff } from "./restart-backoff.ts";
 import { currentRound } from "./rounds.ts";
 import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
 import { StartHistory } from "./start-history.ts";
@@ -90,7 +91,7 @@ export interface PodWorkerListener {
 export interface PodFailure {
   readonly reason: string;
   readonly message: string;
-  /** Defaults to the pod's grace period. */
+  /** Shortens the pod's grace period. */
   readonly graceSeconds?: number;
   /** True if the node caused the failure, not the pod. */
   readonly isDisruption?: boolean;
@@ -111,8 +112,8 @@ type PassState = "idle" | "running" | "again";
 
 const retryMs = 5_000;
 const resolversMs = 5_000;
-/** Grace period for a pod whose object was force-deleted, or deleted while the kubelet was down. */
-const graceSecondsWithoutObject = 1;
+/** Also the grace period of a pod whose object is gone. */
+const terminationSecondsMin = 1;
 
 export class PodWorker {
   readonly #base: KubeletBase;
@@ -144,12 +145,13 @@ export class PodWorker {
   #deletion: Promise<void> | undefined;
   #shutdown: PodShutdown | undefined;
   /**
-   * Set once a plan finds that no container will restart. Stays true after the runtime's container records are removed.
+   * Set once a plan finds that no container will restart. Stays set after the runtime's container records are removed.
    */
-  #isFinished = false;
+  #finishedAtMs: number | undefined;
   #failure: PodFailure | undefined;
   #termination: Termination | undefined;
   #sandboxRetryAtMs = 0;
+  #failedRemovals = 0;
   readonly #stoppedSandboxes = new Set<string>();
   #lastStatus: PodStatus | undefined;
   /** Set once the exited containers are removed from the runtime. The last status is then reported unchanged. */
@@ -395,10 +397,10 @@ export class PodWorker {
     const plan = planPod(view);
     if (plan.fail && !this.#failure) {
       this.#failure = plan.fail;
-      events.pod(this.#pod, "Warning", plan.fail.reason, plan.fail.message);
+      events.pod(this.#pod, plan.fail === shutdownFailure ? "Warning" : "Normal", plan.fail.reason, plan.fail.message);
       return this.wake();
     }
-    this.#isFinished ||= plan.finished;
+    if (plan.finished) this.#finishedAtMs ??= view.nowMs;
     this.#announceBackoffs(plan);
     for (const action of plan.actions) {
       if (action.type === "stopContainer") this.#replacements.noteStop(view, action);
@@ -414,16 +416,15 @@ export class PodWorker {
   }
 
   #decideTermination(): void {
-    if (this.#shutdown?.stage === "stopping" && !this.#isFinished && isToldToMove(this.#pod))
+    if (this.#shutdown?.stage === "stopping" && this.#finishedAtMs === undefined && isToldToMove(this.#pod))
       this.#failure ??= shutdownFailure;
     const { deletionTimestamp } = this.#pod.metadata;
     if (this.#hasObject && !deletionTimestamp && !this.#failure) return;
-    const ownSeconds = this.#failure?.graceSeconds ?? graceSecondsOf(this.#pod);
-    const graceSeconds = this.#hasObject ? ownSeconds : graceSecondsWithoutObject;
+    const ownSeconds = Math.min(this.#failure?.graceSeconds ?? Number.POSITIVE_INFINITY, graceSecondsOf(this.#pod));
+    const graceSeconds = Math.max(terminationSecondsMin, this.#hasObject ? ownSeconds : 0);
+    // The deletion timestamp is no deadline: it comes from another clock, and this node may learn of it late.
     const deadlineMs = Math.min(
       this.#termination?.deadlineMs ?? Number.POSITIVE_INFINITY,
-      // The deletion timestamp already includes the grace period.
-      parseTime(deletionTimestamp) ?? Number.POSITIVE_INFINITY,
       this.#base.world.clock.now() + graceSeconds * 1000,
     );
     if (!this.#termination) this.#starting.abort(new Error("the pod is being terminated"));
@@ -439,7 +440,7 @@ export class PodWorker {
       pod: this.#pod,
       isStale: this.#parts.isStale(this.#pod),
       holdsFence: this.#parts.fences.holds(found.sandboxes[0]?.id ?? ""),
-      isFinished: this.#isFinished,
+      finishedAtMs: this.#finishedAtMs,
       termination: this.#termination,
       shutdown: this.#hasObject ? this.#shutdown : undefined,
       sandboxes,
@@ -522,6 +523,7 @@ export class PodWorker {
 
   /** Runs an action concurrently with other actions. When the action completes, it triggers another pass. */
   #launch(action: PodAction, found: RuntimePod): void {
+    if (action.type === "runPreStop") return this.#stops.prepare(this.#pod, action);
     const isStop = action.type === "stopContainer";
     const done = isStop ? this.#stops.stop(this.#pod, action) : this.#perform(action, found);
     if (!done) return;
@@ -530,9 +532,12 @@ export class PodWorker {
     for (const key of keys) this.#busy.add(key);
     const { world } = this.#base;
     void done
-      .catch((error: unknown) => {
+      .catch(async (error: unknown) => {
         world.log.error("failed to run a pod action", { action: action.type, pod: this.#pod.metadata.name, error });
-        if (!isStop) this.#sandboxRetryAtMs = world.clock.now() + retryMs;
+        // The key stays busy meanwhile, which delays the next attempt.
+        if (action.type === "removeContainer" || action.type === "removeSandbox")
+          await sleep(world.clock, exactBackoffMs(callBackoff, this.#failedRemovals++));
+        else if (!isStop) this.#sandboxRetryAtMs = world.clock.now() + retryMs;
       })
       .finally(() => {
         for (const key of keys) this.#busy.delete(key);
@@ -541,7 +546,10 @@ export class PodWorker {
       });
   }
 
-  async #perform(action: Exclude<PodAction, { type: "stopContainer" }>, found: RuntimePod): Promise<void> {
+  async #perform(
+    action: Exclude<PodAction, { type: "stopContainer" | "runPreStop" }>,
+    found: RuntimePod,
+  ): Promise<void> {
     const { runtime, metrics } = this.#base;
     switch (action.type) {
       case "setUpVolumes":
@@ -571,6 +579,7 @@ export class PodWorker {
   async #removeContainer(id: string, { containers }: RuntimePod): Promise<void> {
     this.#messages.forget(id);
     this.#replacements.forget(id);
+    this.#stops.forget(id);
     await this.#base.runtime.removeContainer(id);
     const container = containers.find((each) => each.id === id);
     if (!container) return;
@@ -650,6 +659,7 @@ export class PodWorker {
       facts: this.#factsOf(found),
       network: this.#admitToNetwork(sandboxId, found),
       signal: this.#starting.signal,
+      stop: (request) => this.#stops.stop(this.#pod, request),
     });
     this.#starts.record(target.container.name, backoff, failure);
   }

@@ -2,6 +2,7 @@
 import { resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { backoffMs, sleep } from "#lib/base/index.ts";
 import { podsDirectoryOf } from "../base.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import { type NodeLayout, unmetExpectations } from "../layout/expectations.ts";
@@ -11,9 +12,8 @@ import { admitPod, admitResize, admitToNode, type NodeCapacity } from "./admissi
 import type { PodReporter } from "./pod-reporter.ts";
 import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerListener, type PodWorkerParts, runtimeHandlerOf } from "./pod-worker.ts";
+import { callBackoff } from "./restart-backoff.ts";
 import { ignoredFields, type Refusal } from "./supported-fields.ts";
-
-const retryMs = 1000;
 
 export class PodWorkers {
   readonly #parts: PodWorkerParts;
@@ -189,7 +189,7 @@ export class PodWorkers {
     const { world, client, nodeName } = this.#parts.base;
     const uid = first.metadata.uid!;
     this.#waiting.set(uid, first);
-    while (this.#waiting.has(uid)) {
+    for (let retries = 0; this.#waiting.has(uid); retries++) {
       const node = await client.get(resourceReferences.nodes, { name: nodeName }).catch((error: unknown) => {
         world.log.warn("failed to read the Node to admit a pod, will retry", { pod: first.metadata.name, error });
       });
@@ -199,7 +199,7 @@ export class PodWorkers {
         this.#waiting.delete(uid);
         return this.#start(pod, admitToNode(pod, node));
       }
-      await new Promise<void>((resolve) => void world.clock.after(retryMs, resolve));
+      await sleep(world.clock, backoffMs(callBackoff, retries, world.random));
     }
   }
 

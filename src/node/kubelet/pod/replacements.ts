@@ -1,11 +1,17 @@
 /** Tracks the containers of one pod that the kubelet stops in order to restart them. */
 import type { ContainerStatus } from "#node/runtime/index.ts";
-import type { StopRequest } from "./container-stops.ts";
-import { instancesOf, type PodView, type StopReason } from "./plan.ts";
+import { instancesOf, type PodView, type StopReason, type StopRequest } from "./plan.ts";
 import { findContainer, shouldRestart } from "./pod-spec.ts";
 
 /** How long the API may still show a replaced container as running after it has exited. */
 const gapHiddenMs = 2000;
+
+const faults: ReadonlySet<StopReason> = new Set([
+  "LivenessProbeFailed",
+  "StartupProbeFailed",
+  "SandboxGone",
+  "StateUnknown",
+]);
 
 export class Replacements {
   readonly #reasons = new Map<string, StopReason>();
@@ -14,11 +20,10 @@ export class Replacements {
     return this.#reasons;
   }
 
-  /** A container stopped for a failed probe counts as failed, even if it exits with 0. */
+  /** A container stopped for one of the `faults` counts as failed, even if it exits with 0. */
   noteStop({ pod }: PodView, { containerId, name, reason }: StopRequest): void {
-    const isProbe = reason === "LivenessProbeFailed" || reason === "StartupProbeFailed";
     const target = findContainer(pod, name);
-    const isReplaced = isProbe ? target && shouldRestart(pod, target, 1) : isChange(reason);
+    const isReplaced = faults.has(reason) ? target && shouldRestart(pod, target, 1) : isChange(reason);
     if (isReplaced) this.#reasons.set(containerId, reason);
   }
 

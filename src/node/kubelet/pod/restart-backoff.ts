@@ -6,7 +6,7 @@ import { exactBackoffMs, isFromFuture } from "#lib/base/index.ts";
 
 export interface Backoff {
   readonly delayMs: number;
-  /** Time of the failure that led to this delay. */
+  /** When this delay was set. */
   readonly sinceMs: number;
 }
 
@@ -26,6 +26,9 @@ export function nextBackoff(backoff: Backoff | undefined, failedAtMs: number): B
   if (!backoff || failedAtMs - backoff.sinceMs > resetMs) return { delayMs: initialMs, sinceMs: failedAtMs };
   return { delayMs: exactBackoffMs({ initialMs: backoff.delayMs, maxMs }, 1), sinceMs: failedAtMs };
 }
+
+/** Backoff of a failing call to the runtime or the API. */
+export const callBackoff = { initialMs: 100, maxMs: 10_000 } as const;
 
 export interface EndedRun {
   readonly attempt: number;
@@ -51,7 +54,8 @@ export function decideRestart(
   const known = backoff ?? backoffFromAttempts(run);
   const inForce = known && { ...known, delayMs: Math.min(known.delayMs, delayMsMax) };
   const remainingMs = remainingDelay(inForce, run.finishedAtMs, nowMs);
-  if (remainingMs === undefined) return { type: "restart", backoff: nextBackoff(inForce, run.finishedAtMs) };
+  if (remainingMs === undefined)
+    return { type: "restart", backoff: { ...nextBackoff(inForce, run.finishedAtMs), sinceMs: nowMs } };
   return { type: "wait", delayMs: inForce!.delayMs, untilMs: nowMs + remainingMs };
 }
 

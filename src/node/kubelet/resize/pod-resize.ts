@@ -9,13 +9,7 @@ import { semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { dictionary, opaque, tryDecodeJson } from "#lib/base/schema/index.ts";
-import {
-  type CgroupResources,
-  type ContainerStatus,
-  type Runtime,
-  RuntimeError,
-  type SandboxStatus,
-} from "#node/runtime/index.ts";
+import { type CgroupResources, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { findContainer, qosClassOf } from "../pod/pod-spec.ts";
@@ -24,9 +18,9 @@ import { lowersMemory, memoryShrinkBlocker, planResize, type ResizeStep } from "
 import {
   type ContainerSize,
   containerSizeOf,
+  firstSizeOf,
   podCgroupOf,
   type PodSizes,
-  sizeAnnotation,
   sizesOf,
   withSizes,
 } from "./sizes.ts";
@@ -246,6 +240,3 @@ export class PodResize {
     this.#options.events.pod(pod, error === undefined ? "Normal" : "Warning", reason, message);
   }
 }
-
-const firstSizeOf = <T extends object = ContainerSize>(of: SandboxStatus | ContainerStatus | undefined) =>
-  tryDecodeJson(opaque<T>(), of?.annotations[sizeAnnotation]) as T | undefined;

@@ -4,10 +4,11 @@
  * A pod has three sets of sizes (KEP-1287): the desired sizes in its spec, the sizes that the kubelet has allocated
  * because the node has capacity, and the sizes that are applied to the cgroups.
  */
-import { hasPodLevelResources, podAmounts } from "#api/index.ts";
+import { hasPodLevelResources, podAmounts, semanticallyEqual } from "#api/index.ts";
 import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import type { CgroupResources } from "#node/runtime/index.ts";
+import { opaque, tryDecodeJson } from "#lib/base/schema/index.ts";
+import type { CgroupResources, ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
 
 export interface PodSizes {
@@ -25,6 +26,15 @@ export interface ContainerSize {
 
 /** Runtime annotation that holds the initial size of a sandbox (`PodSizes`) or container (`ContainerSize`) as JSON. */
 export const sizeAnnotation = "kubun.dev/size";
+
+export const firstSizeOf = <T extends object = ContainerSize>(of: SandboxStatus | ContainerStatus | undefined) =>
+  tryDecodeJson(opaque<T>(), of?.annotations[sizeAnnotation]) as T | undefined;
+
+/** Returns whether the container's resources have changed since the instance was created. */
+export function isResized({ resources = {} }: Container, instance: ContainerStatus): boolean {
+  const first = firstSizeOf(instance);
+  return first !== undefined && !semanticallyEqual(first.own, resources);
+}
 
 export function sizesOf(pod: Pod): PodSizes {
   const { resources, containers, initContainers = [] } = specOf(pod);

@@ -21,7 +21,7 @@ export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: n
   await recordStaleCopies(options);
   const beganMs = world.clock.monotonicMs();
 
-  async function stopContainer(container: ContainerStatus): Promise<void> {
+  async function stopContainer(container: ContainerStatus, turn?: Promise<unknown>): Promise<void> {
     const { id: containerId, name } = container;
     const { graceSeconds, preStop } = stopInstructionsOf(container);
     const leftMs = () => beganMs + Math.min(graceSeconds * 1000, periodMs) - world.clock.monotonicMs();
@@ -30,14 +30,15 @@ export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: n
       const { ok, output } = await runHook(options, preStop as Handler, target);
       if (!ok) world.log.warn("preStop hook failed", { container: name, output });
     }
+    await turn;
     await runtime.stopContainer(containerId, Math.max(graceSecondsMin, leftMs() / 1000));
   }
 
   const stops = (await runtime.listSandboxes()).map(async ({ id }) => {
     const own = live.filter(({ sandboxId }) => sandboxId === id);
     const sidecars = own.filter((each) => stopInstructionsOf(each).isSidecar);
-    await Promise.all(own.filter((each) => !sidecars.includes(each)).map(stopContainer));
-    await Promise.all(sidecars.map(stopContainer));
+    const apps = Promise.all(own.filter((each) => !sidecars.includes(each)).map((each) => stopContainer(each)));
+    await Promise.all([apps, ...sidecars.map((each) => stopContainer(each, apps))]);
     await runtime.stopSandbox(id);
   });
   const failed = (await Promise.allSettled(stops)).find((each) => each.status === "rejected");

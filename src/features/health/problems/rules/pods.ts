@@ -150,15 +150,25 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   if (!context.isOverdue(since)) return undefined;
   // After a reboot, the phase stays Running while the sandbox fails, init containers run again, or a volume is missing.
   const lacksSandbox = findCondition(status?.conditions, "PodReadyToStartContainers")?.status === "False";
-  const initialized = findCondition(status?.conditions, "Initialized");
-  const isCreating = status?.containerStatuses?.some(({ state }) => state?.waiting?.reason === "ContainerCreating");
-  const hasStarted = status?.phase === "Running" && !lacksSandbox && initialized?.status !== "False" && !isCreating;
+  const reasons = new Set(status?.containerStatuses?.map(({ state }) => state?.waiting?.reason));
+  const isInitializing = reasons.has("PodInitializing");
+  const hasStarted =
+    status?.phase === "Running" && !lacksSandbox && !isInitializing && !reasons.has("ContainerCreating");
   const code = hasStarted ? "PodNotReady" : "PodNotStarted";
   // Ignore stale NodeNotReady Events: pods on unready nodes never get this far.
   const warning = context.warningsOf(metadata).find(({ reason }) => reason !== "NodeNotReady");
-  const detail = warning?.message ?? initialized?.message;
+  const detail = warning?.message ?? (isInitializing ? describeInitialization(pod) : undefined);
   const container = code === "PodNotReady" ? checkedByCommand(pod) : undefined;
   return container ? { code: "HealthCheckFailing", since, detail, parameters: { container } } : { code, since, detail };
+}
+
+/** The `Initialized` condition stays true after a reboot, and then has no message. */
+function describeInitialization({ status }: Pod): string | undefined {
+  const current = status?.initContainerStatuses?.findLast(({ state, ready }) => state?.running && !ready);
+  return (
+    findCondition(status?.conditions, "Initialized")?.message ??
+    (current && `init container ${current.name} is still running`)
+  );
 }
 
 /** Returns the name of a running container that is waiting for a command, rather than a port, to report it ready. */
