@@ -121,6 +121,11 @@ export interface Machine {
   readonly thermalThrottlePaths?: readonly string[];
 }
 
+/** `httpGet` rejects with this error if the server does not speak TLS. */
+export class NotTlsError extends Error {
+  override readonly name = "NotTlsError";
+}
+
 export interface HttpProbeRequest {
   readonly url: string;
   readonly headers: readonly { readonly name: string; readonly value: string }[];

@@ -263,7 +263,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const hook = container.lifecycle?.postStart;
     if (!hook) return undefined;
     const target = { pod, container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
-    const { ok, output, isRefused } = await runHook({ world, runtime, host }, hook, target);
+    const { ok, output, isRefused } = await runHook(options, hook, target);
     if (ok) return undefined;
     const message = isRefused ? `PostStartHook failed: ${output}` : "PostStartHook failed";
     events.container(pod, container, "Warning", "FailedPostStartHook", message);

@@ -4,7 +4,7 @@ import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { connect } from "node:net";
 import { joinHostPort, lookupTable } from "#lib/base/index.ts";
-import type { HttpProbeRequest, HttpProbeResponse } from "../host.ts";
+import { type HttpProbeRequest, type HttpProbeResponse, NotTlsError } from "../host.ts";
 
 const bodyBytesMax = 10 * 1024;
 
@@ -13,7 +13,8 @@ export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<
   const target = new URL(url);
   const isTls = target.protocol === "https:";
   return new Promise((resolve, reject) => {
-    const fail = (why: string) => reject(new Error(`Get ${JSON.stringify(url)}: ${why}`));
+    const fail = (why: string, Type: new (message: string) => Error = Error) =>
+      reject(new Type(`Get ${JSON.stringify(url)}: ${why}`));
     const late = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
     const outgoing = (isTls ? requestHttps : requestHttp)(url, {
       method: "GET",
@@ -35,6 +36,8 @@ export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<
     };
     let response: IncomingMessage | undefined;
     outgoing.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "ERR_SSL_WRONG_VERSION_NUMBER")
+        return settle(() => fail("http: server gave HTTP response to HTTPS client", NotTlsError));
       // Ignore errors caused by bytes after a complete response.
       if (!response?.complete) settle(() => fail(dialError(target.host, error)));
     });

@@ -12,7 +12,7 @@
  * ```
  */
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
-import { parseTime } from "#api/index.ts";
+import { findCondition, parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
 import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
@@ -489,6 +489,8 @@ export class PodWorker {
   #watchProbes(found: RuntimePod): void {
     const podIp = this.#podIps(found)[0] ?? "";
     const isTerminating = this.#termination !== undefined || this.#shutdown !== undefined;
+    // The node lifecycle controller changes only this condition, not the containers' statuses.
+    const wasReady = findCondition(this.#pod.status?.conditions, "Ready")?.status === "True";
     const targets = found.containers.flatMap((status): ProbeTarget[] => {
       const { id, name, state, startedAtMs } = status;
       const target = findContainer(this.#pod, name);
@@ -496,7 +498,7 @@ export class PodWorker {
       const { container } = target;
       const last = reportedStatus(this.#pod, name);
       const isSame = last?.containerID?.endsWith(`//${id}`) ?? false;
-      const reported = { started: isSame && last?.started === true, ready: isSame && last?.ready === true };
+      const reported = { started: isSame && last?.started === true, ready: isSame && wasReady && last?.ready === true };
       return [
         {
           pod: this.#pod,

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
+import { httpGet } from "../linux/dial.ts";
 import { createMemoryHost } from "../memory-host.ts";
-import { type HandlerDependencies, httpRequestOf, runHandler } from "./handlers.ts";
+import { type HandlerDependencies, httpRequestOf, runHandler, runHook } from "./handlers.ts";
 
 const target = {
   pod: { metadata: {} },
@@ -20,4 +21,31 @@ test("a loop of redirects fails", async () => {
 test("an empty Accept header is not sent", () => {
   const { headers } = httpRequestOf({ port: 80, httpHeaders: [{ name: "accept", value: "" }] }, target);
   expect(headers.map(({ name }) => name)).toEqual(["User-Agent"]);
+});
+
+test("an HTTPS hook falls back to HTTP without its credentials, but a probe does not", async () => {
+  using server = Bun.listen({
+    hostname: "127.0.0.1",
+    port: 0,
+    socket: { data: (socket) => void socket.end("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n") },
+  });
+  const host = createMemoryHost();
+  host.onHttp = httpGet;
+  const dependencies = { host } as unknown as HandlerDependencies;
+  const httpHeaders = [{ name: "authorization", value: "secret" }];
+  const handler = { httpGet: { scheme: "HTTPS" as const, port: server.port, httpHeaders } };
+  const local = { ...target, podIp: "127.0.0.1", timeoutMs: 60_000 };
+  expect(await runHandler(dependencies, handler, local)).toMatchObject({ ok: false });
+  expect(await runHook(dependencies, handler, local)).toMatchObject({ ok: true });
+  expect(host.requests.at(-1)!.headers).toEqual([
+    { name: "User-Agent", value: expect.stringMatching(/^kube-lifecycle\//) },
+    { name: "Accept", value: "*/*" },
+  ]);
+});
+
+test("a 3xx status that is no redirect succeeds with a warning", async () => {
+  const host = createMemoryHost();
+  host.httpGet = async () => ({ status: 304, body: "", location: "/" });
+  const outcome = await runHandler({ host } as unknown as HandlerDependencies, { httpGet: { port: 80 } }, target);
+  expect(outcome).toMatchObject({ ok: true, isDoubtful: true });
 });

@@ -1,6 +1,5 @@
 /**
- * The handlers of probes and lifecycle hooks: exec, httpGet, tcpSocket, grpc and sleep. Follows upstream's
- * `pkg/kubelet/prober` and `pkg/kubelet/lifecycle`.
+ * The handlers of probes and lifecycle hooks: exec, httpGet, tcpSocket, grpc and sleep.
  */
 import { kubernetesRelease } from "#api/index.ts";
 import type {
@@ -16,7 +15,8 @@ import type {
 import { EgressRefusal, errorMessage, joinHostPort, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import { Expander } from "../containers/expansion.ts";
-import type { HttpProbeRequest, KubeletHost } from "../host.ts";
+import type { KubeletEvents } from "../events.ts";
+import { type HttpProbeRequest, type KubeletHost, NotTlsError } from "../host.ts";
 
 export interface Handler {
   readonly exec?: ExecAction;
@@ -32,6 +32,8 @@ export interface HandlerTarget {
   readonly containerId: string;
   readonly podIp: string;
   readonly timeoutMs: number;
+  /** Defaults to `kube-probe`. */
+  readonly userAgent?: string;
 }
 
 export interface HandlerDependencies {
@@ -52,10 +54,13 @@ export interface HandlerOutcome {
   readonly isUnknown?: true;
   /** The server responded, but with an error status. */
   readonly isErrorStatus?: true;
+  /** The server answered an HTTPS request without TLS. */
+  readonly isNotTls?: true;
 }
 
 const outputBytesMax = 10 * 1024;
 const redirectsMax = 10;
+const redirectStatuses: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 
 const probeAttempts = 3;
 
@@ -84,14 +89,21 @@ function expandCommand({ command = [] }: ExecAction, { env = [] }: Container): E
   return { command: command.map((word) => expander.expand(word, (name) => values.get(name))) };
 }
 
-/** An HTTP hook succeeds with any response. Never rejects. */
+/** An HTTP hook succeeds with any response, and is repeated without TLS if the server has none. Never rejects. */
 export async function runHook(
-  dependencies: HandlerDependencies,
+  dependencies: HandlerDependencies & { readonly events?: KubeletEvents },
   hook: Handler,
   target: HandlerTarget,
 ): Promise<HandlerOutcome> {
-  const outcome = await runHandler(dependencies, hook, target);
-  return outcome.isErrorStatus ? { ok: true, output: "" } : outcome;
+  const outcome = await runHandler(dependencies, hook, { ...target, userAgent: "kube-lifecycle" });
+  if (outcome.isErrorStatus) return { ok: true, output: "" };
+  if (!outcome.isNotTls || hook.httpGet?.scheme !== "HTTPS") return outcome;
+  const httpHeaders = hook.httpGet.httpHeaders?.filter(({ name }) => name.toLowerCase() !== "authorization");
+  const fallback = await runHook(dependencies, { httpGet: { ...hook.httpGet, scheme: "HTTP", httpHeaders } }, target);
+  if (!fallback.ok) return outcome;
+  const message = `A hook of container ${target.container.name} was sent without TLS. Set its scheme to HTTP.`;
+  dependencies.events?.pod(target.pod, "Warning", "LifecycleHTTPFallback", message);
+  return fallback;
 }
 
 /** Never rejects: an error is a failed outcome. */
@@ -108,6 +120,7 @@ export async function runHandler(
     if (handler.sleep) await runSleep(dependencies, Number(handler.sleep.seconds), target.timeoutMs);
     return { ok: true, output: "" };
   } catch (error) {
+    if (error instanceof NotTlsError) return { ok: false, output: error.message, isNotTls: true };
     if (handler.exec || error instanceof UnknownPortError)
       return { ok: false, output: errorMessage(error), isUnknown: true };
     return { ok: false, output: errorMessage(error), ...(error instanceof EgressRefusal && { isRefused: true }) };
@@ -163,16 +176,16 @@ async function runHttp(
   let request = httpRequestOf(action, target);
   for (let redirects = 0; ; redirects++) {
     const { status, body, location } = await host.httpGet(await pinned(host, request, target));
-    if (location) {
-      const next = new URL(location, request.url);
-      // As upstream, a redirect to another host counts as success, because this server did respond.
-      if (next.hostname !== new URL(request.url).hostname)
-        return { ok: true, isDoubtful: true, output: `Probe terminated redirects, Response body: ${body}` };
+    const next = location && redirectStatuses.has(status) ? new URL(location, request.url) : undefined;
+    if (next?.hostname === new URL(request.url).hostname) {
       if (redirects + 1 >= redirectsMax) throw new Error(`Get "${location}": stopped after ${redirectsMax} redirects`);
       request = { ...request, url: next.href };
       continue;
     }
-    if (status >= 200 && status < 400) return { ok: true, output: body };
+    // As upstream, a redirect that is not followed counts as success, because this server did respond.
+    if (status >= 300 && status < 400)
+      return { ok: true, isDoubtful: true, output: `Probe terminated redirects, Response body: ${body}` };
+    if (status >= 200 && status < 300) return { ok: true, output: body };
     return { ok: false, output: `HTTP probe failed with statuscode: ${status}`, isErrorStatus: true };
   }
 }
@@ -209,7 +222,10 @@ async function addressOf(
   }
 }
 
-export function httpRequestOf(action: HTTPGetAction, { container, podIp, timeoutMs }: HandlerTarget): HttpProbeRequest {
+export function httpRequestOf(
+  action: HTTPGetAction,
+  { container, podIp, timeoutMs, userAgent = "kube-probe" }: HandlerTarget,
+): HttpProbeRequest {
   const scheme = (action.scheme ?? "HTTP").toLowerCase();
   const host = action.host || podIp;
   const authority = host.includes(":") ? `[${host}]` : host;
@@ -218,7 +234,7 @@ export function httpRequestOf(action: HTTPGetAction, { container, podIp, timeout
   const given = action.httpHeaders ?? [];
   const has = (name: string) => given.some((each) => each.name.toLowerCase() === name);
   const defaults = [
-    { name: "User-Agent", value: `kube-probe/${kubernetesRelease.major}.${kubernetesRelease.minor}` },
+    { name: "User-Agent", value: `${userAgent}/${kubernetesRelease.major}.${kubernetesRelease.minor}` },
     { name: "Accept", value: "*/*" },
   ].filter(({ name }) => !has(name.toLowerCase()));
   // An empty value disables a default header.

@@ -67,6 +67,7 @@ interface Prober {
   target: ProbeTarget;
   readonly states: Map<ProbeKind, ProbeState>;
   readonly timers: Map<ProbeKind, Cancel>;
+  readonly hasRun: Set<ProbeKind>;
   wasReady: boolean;
   isStopped: boolean;
   /** On the monotonic clock. */
@@ -89,6 +90,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
       target,
       states: new Map(),
       timers: new Map(),
+      hasRun: new Set(),
       wasReady: target.reported.ready,
       isStopped: false,
     };
@@ -126,6 +128,9 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     const probe = probeOf(target, kind)!;
     if (prober.isStopped || (target.isTerminating && kind !== "readiness")) return;
     const beganMs = world.clock.monotonicMs();
+    // The first probe runs as soon as the process exists, which is too early to count toward a restart.
+    const isPremature = kind !== "readiness" && !probe.initialDelaySeconds && !prober.hasRun.has(kind);
+    prober.hasRun.add(kind);
     const isHealthcheck = kind === "readiness" && target.healthcheck !== undefined;
     // Docker expands nothing in a health check, and counts one that cannot run as failed.
     const check = isHealthcheck ? runHandler : runProbe;
@@ -143,7 +148,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
 
     options.onRun({ podUid, container: container.name!, kind, ok });
     const before = prober.states.get(kind)!;
-    const after = stepProbe(before, ok, probe);
+    const after = !ok && isPremature ? before : stepProbe(before, ok, probe);
     prober.states.set(kind, after);
     if (isHealthcheck) prober.wasReady ||= ok;
     const ageMs = world.clock.now() - target.startedAtMs;
