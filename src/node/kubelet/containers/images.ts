@@ -11,7 +11,7 @@ import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backof
 import type { StartFailure } from "../pod/start-history.ts";
 import type { References } from "./environment.ts";
 import type { PrivateImages } from "./private-images.ts";
-import { registryAuthFor } from "./registry-auth.ts";
+import { credentialsFor, type PullCredential } from "./registry-auth.ts";
 
 export interface ImageManager {
   /** Returns the image, or the reason why it is unavailable. Rejects if the pod terminates. */
@@ -79,16 +79,32 @@ export function createImageManager(options: {
   const pulls = new Map<string, Promise<string>>();
   const backoffKey = (pod: Pod, image: string) => `${pod.metadata.uid}/${image}`;
 
+  /** Tries each credential. If all fail, a refusal outranks an outage, which would allow a restart from the local image. */
+  async function pull(image: string, request: ImageRequest): Promise<void> {
+    const credentials = credentialsFor(image, secretsOf(request));
+    if (credentials.length === 0) return pullWith(undefined, image, request);
+    const errors: unknown[] = [];
+    for (const credential of credentials) {
+      try {
+        return await pullWith(credential, image, request);
+      } catch (error) {
+        request.signal.throwIfAborted();
+        errors.push(error);
+      }
+    }
+    throw errors.find((error) => !isOutage(error)) ?? errors[0];
+  }
+
   /** Containers that need the same image with the same credentials share one pull. */
-  function pull(image: string, request: ImageRequest): Promise<void> {
-    const auth = registryAuthFor(image, secretsOf(request));
+  function pullWith(credential: PullCredential | undefined, image: string, request: ImageRequest): Promise<void> {
+    const auth = credential?.auth;
     const { pod } = request;
     const guard = options.egress && {
       check: options.egress.checkFor({ namespace: pod.metadata.namespace! }),
       trustsRegistry: mayUseLoopback(pod, image),
     };
     const key = JSON.stringify([image, auth, guard?.trustsRegistry]);
-    const recorded = privateImages.record(image, auth ? secretUidsOf(request) : [], () => {
+    const recorded = privateImages.record(image, credential ? [credential.secretUid] : [], () => {
       let running = pulls.get(key);
       if (!running) {
         running = (shared ?? runtime.images)
@@ -169,8 +185,7 @@ export function createImageManager(options: {
         return { step: "pull", reason: "InvalidImageName", message: text, retryAtMs: nowMs + recheckMs };
       }
       // An outage does not undo an earlier refusal.
-      const isOutage = error instanceof RuntimeError && error.type === "RegistryUnavailable";
-      const wasRefused = !isOutage || backoffs.get(key)?.wasRefused === true;
+      const wasRefused = !isOutage(error) || backoffs.get(key)?.wasRefused === true;
       const previous = wasRefused ? undefined : await previousImageOf(request);
       if (previous) {
         const message = `Restarting from the local image ${previous.id}, because the registry is unreachable: ${text}`;
@@ -181,9 +196,21 @@ export function createImageManager(options: {
       backoffs.set(key, { backoff, failedAtMs: nowMs, error: text, podUid: pod.metadata.uid!, image, wasRefused });
       events.container(pod, container, "Warning", "Failed", `Failed to pull image ${JSON.stringify(image)}: ${text}`);
       events.container(pod, container, "Warning", "Failed", "Error: ErrImagePull");
+      reportMissingSecrets(request);
       // The next attempt within the backoff reports ImagePullBackOff.
       return { step: "pull", reason: "ErrImagePull", message: text, retryAtMs: nowMs + errorShownMs };
     }
+  }
+
+  function reportMissingSecrets({ pod, references }: ImageRequest): void {
+    const missing = secretNamesOf(pod).filter((name) => !references.secret(name));
+    if (missing.length === 0) return;
+    events.pod(
+      pod,
+      "Warning",
+      "FailedToRetrieveImagePullSecret",
+      `Image pull secrets not found: ${missing.join(", ")}`,
+    );
   }
 
   /** @see docs/decisions/0199-restart-without-a-registry.md */
@@ -213,11 +240,15 @@ export function createImageManager(options: {
   };
 }
 
-const secretsOf = ({ pod, references }: ImageRequest) =>
-  (specOf(pod).imagePullSecrets ?? []).map(({ name }) => references.secret(name!));
+const isOutage = (error: unknown): boolean => error instanceof RuntimeError && error.type === "RegistryUnavailable";
 
-const secretUidsOf = (request: ImageRequest): string[] =>
-  secretsOf(request).flatMap((each) => each?.metadata.uid ?? []);
+const secretNamesOf = (pod: Pod): readonly string[] =>
+  (specOf(pod).imagePullSecrets ?? []).flatMap(({ name }) => name || []);
+
+const secretsOf = ({ pod, references }: ImageRequest) =>
+  secretNamesOf(pod).flatMap((name) => references.secret(name) ?? []);
+
+const secretUidsOf = (request: ImageRequest): string[] => secretsOf(request).flatMap((each) => each.metadata.uid ?? []);
 
 /** A failed pull is reported as ErrImagePull for this long, then as ImagePullBackOff. */
 const errorShownMs = 1000;

@@ -10,18 +10,28 @@ interface DockerAuthEntry {
   readonly auth?: string;
 }
 
-/** Uses the longest matching entry of the first secret that matches the image. */
-export function registryAuthFor(image: string, secrets: readonly (Secret | undefined)[]): RegistryAuth | undefined {
+export interface PullCredential {
+  readonly secretUid: string;
+  readonly auth: RegistryAuth;
+}
+
+/** Limited because each credential may cost a request to the registry. */
+const credentialsMax = 20;
+
+/** Returns the credentials to try, those of the longest matching entry first. Skips malformed entries. */
+export function credentialsFor(image: string, secrets: readonly Secret[]): readonly PullCredential[] {
   const repository = repositoryOf(image);
-  for (const secret of secrets) {
-    const entries = Object.entries(secret ? entriesOf(secret) : {})
-      .map(([pattern, entry]) => ({ pattern: normalize(pattern), entry }))
-      .sort((a, b) => b.pattern.length - a.pattern.length);
-    const found = entries.find(({ pattern }) => matches(pattern, repository));
-    const auth = found && credentialsOf(found.entry);
-    if (auth) return auth;
-  }
-  return undefined;
+  return secrets
+    .flatMap((secret) =>
+      Object.entries(entriesOf(secret)).flatMap(([key, entry]) => {
+        const pattern = normalize(key);
+        const auth = matches(pattern, repository) && authOf(entry);
+        return auth ? [{ pattern, secretUid: secret.metadata.uid!, auth }] : [];
+      }),
+    )
+    .sort((a, b) => b.pattern.length - a.pattern.length)
+    .slice(0, credentialsMax)
+    .map(({ secretUid, auth }) => ({ secretUid, auth }));
 }
 
 function entriesOf({ type, data = {} }: Secret): Readonly<Record<string, DockerAuthEntry>> {
@@ -36,12 +46,16 @@ function entriesOf({ type, data = {} }: Secret): Readonly<Record<string, DockerA
   return {};
 }
 
-function credentialsOf({ username, password, auth }: DockerAuthEntry): RegistryAuth | undefined {
-  if (username !== undefined && password !== undefined) return { username, password };
-  if (auth === undefined) return undefined;
-  const text = decodeText(auth);
-  const colon = text.indexOf(":");
-  return colon < 0 ? undefined : { username: text.slice(0, colon), password: text.slice(colon + 1) };
+function authOf(entry: DockerAuthEntry | null): RegistryAuth | undefined {
+  const { username = "", password = "", auth } = entry ?? {};
+  if (!auth) return username || password ? { username, password } : undefined;
+  try {
+    const [name = "", ...rest] = decodeText(auth).split(":");
+    return rest.length === 0 ? undefined : { username: name, password: rest.join(":") };
+  } catch {
+    // The field is not base64.
+    return undefined;
+  }
 }
 
 /** Returns the full name without tag and digest: `busybox:1.36` → `docker.io/library/busybox`. */
@@ -49,22 +63,40 @@ export function repositoryOf(image: string): string {
   const name = image.replace(/@.*$/, "").replace(/:[^/:]*$/, "");
   const [first, ...rest] = name.split("/");
   const hasHost = rest.length > 0 && (first!.includes(".") || first!.includes(":") || first === "localhost");
-  if (hasHost) return name;
+  if (hasHost) return withHubName(name);
   return `docker.io/${rest.length === 0 ? "library/" : ""}${name}`;
 }
 
-function normalize(pattern: string): string {
-  const bare = pattern.replace(/^https?:\/\//, "").replace(/\/(v1|v2)?\/?$/, "");
-  return bare === "index.docker.io" || bare === "registry-1.docker.io" ? "docker.io" : bare;
+const withHubName = (name: string): string => name.replace(/^(index|registry-1)\.docker\.io(?=\/|$)/, "docker.io");
+
+/** Removes the scheme and the API version. */
+const normalize = (pattern: string): string =>
+  withHubName(pattern.replace(/^https?:\/\//, "").replace(/^([^/]*)\/v[12](?=\/|$)/, "$1"));
+
+/** Matches the host, the port and a path prefix. */
+function matches(pattern: string, repository: string): boolean {
+  const wanted = partsOf(pattern);
+  const { labels, port, path } = partsOf(repository);
+  if (port !== wanted.port || labels.length !== wanted.labels.length || !path.startsWith(wanted.path)) return false;
+  return wanted.labels.every((glob, index) => matchesLabel(glob, labels[index]!));
 }
 
-/** Matches the host and a path prefix. `*` matches one label of the host name. */
-function matches(pattern: string, repository: string): boolean {
-  const [patternHost = "", ...patternPath] = pattern.split("/");
-  const [host = "", ...path] = repository.split("/");
-  const patternParts = patternHost.split(".");
-  const parts = host.split(".");
-  const hostMatches =
-    patternParts.length === parts.length && patternParts.every((part, index) => part === "*" || part === parts[index]);
-  return hostMatches && patternPath.every((part, index) => part === path[index]);
+function partsOf(name: string) {
+  const [authority = "", ...path] = name.split("/");
+  const [host = "", port] = authority.split(":");
+  return { labels: host.split("."), port, path: path.join("/") };
+}
+
+/** `*` matches any text. A regular expression would let a tenant's pattern take exponential time. */
+function matchesLabel(glob: string, label: string): boolean {
+  const [prefix = "", ...parts] = glob.split("*");
+  const suffix = parts.pop();
+  if (suffix === undefined) return glob === label;
+  let position = prefix.length;
+  for (const part of parts) {
+    const found = label.indexOf(part, position);
+    if (found < 0) return false;
+    position = found + part.length;
+  }
+  return label.startsWith(prefix) && label.slice(position).endsWith(suffix);
 }
