@@ -56,8 +56,8 @@ function formatMap(map: Readonly<Record<string, string>> | undefined): string {
 }
 
 /**
- * Returns a request or limit in units of the divisor, rounded up. A missing limit falls back to the pod's limit, then
- * to the node's allocatable amount.
+ * Returns a request or limit in units of the divisor, rounded up. A missing or zero limit falls back to the pod's limit,
+ * then to the node's allocatable amount, except for huge pages.
  */
 export function resourceFieldValue(
   pod: Pod,
@@ -74,11 +74,9 @@ export function resourceFieldValue(
     throw new Error(`unsupported container resource : ${selector.resource}`);
   }
   const { limits, requests } = container.resources ?? {};
-  const text =
-    kind === "limits"
-      ? (limits?.[resource] ?? spec.resources?.limits?.[resource] ?? facts.allocatable[resource] ?? "0")
-      : (requests?.[resource] ?? limits?.[resource] ?? "0");
-  const value = parseQuantity(text).nanos;
+  const fallbacks = resource.startsWith("hugepages-") ? [] : [spec.resources?.limits, facts.allocatable];
+  const sources = kind === "limits" ? [limits, ...fallbacks] : [{ ...limits, ...requests }];
+  const value = sources.map((each) => parseQuantity(each?.[resource] ?? "0").nanos).find((nanos) => nanos > 0n) ?? 0n;
   const divisor = parseQuantity(selector.divisor && selector.divisor !== "0" ? selector.divisor : "1").nanos;
   const quotient = (value + divisor - 1n) / divisor;
   return quotient.toString();

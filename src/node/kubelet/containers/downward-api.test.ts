@@ -1,0 +1,11 @@
+import { expect, test } from "bun:test";
+import { resourceFieldValue } from "./downward-api.ts";
+
+test.each([
+  ["limits.cpu", "4"],
+  ["limits.hugepages-2Mi", "0"],
+])("%s of a container without that limit is %s", (resource, expected) => {
+  const container = { name: "app", resources: { limits: { cpu: "0" } } };
+  const facts = { nodeName: "", hostIps: [], podIps: [], allocatable: { cpu: "4", "hugepages-2Mi": "1Gi" } };
+  expect(resourceFieldValue({ metadata: {} }, container, { resource }, facts)).toBe(expected);
+});
