@@ -230,7 +230,8 @@ describe("a container", () => {
     { name: "b", ...requesting(200) },
   ];
   test.each<[string, Pod, number[]]>([
-    ["system-critical", podOf({}, { priority: 2_000_000_000 }), [-997]],
+    ["node-critical", podOf({}, { priority: 2_000_001_000, priorityClassName: "system-node-critical" }), [-997]],
+    ["cluster-critical", podOf({}, { priority: 2_000_000_000, priorityClassName: "system-cluster-critical" }), [1000]],
     ["Guaranteed", podOf(guaranteed), [-997]],
     ["requesting all memory", podOf(requesting(1000)), [3]],
     ["limiting only CPU", podOf({ resources: { limits: { cpu: "1" } } }), [999]],

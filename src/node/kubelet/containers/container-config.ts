@@ -20,6 +20,7 @@ import type {
   SandboxConfig,
 } from "#node/runtime/index.ts";
 import type { DeviceInjection } from "../devices/cdi.ts";
+import { isCritical } from "../eviction/ranking.ts";
 import { stopAnnotationOf } from "../shutdown/stop-annotation.ts";
 import { type ClusterNames, dnsConfigOf, dockerDnsOf, fqdnOf, hostnameOf } from "./dns.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
@@ -213,14 +214,12 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
   };
 }
 
-const systemCriticalPriority = 2_000_000_000;
-
 /**
  * The OOM killer picks BestEffort containers first and Guaranteed ones last. Among Burstable containers, a larger
  * memory request gives more protection.
  */
 function oomScoreAdj({ pod, container, machine }: ContainerConfigInput): number {
-  if ((specOf(pod).priority ?? 0) >= systemCriticalPriority) return -997;
+  if (isCritical(pod) && specOf(pod).priorityClassName === "system-node-critical") return -997;
   const qos = qosClassOf(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;

@@ -17,7 +17,7 @@ import {
 } from "#node/network/io.ts";
 import { attachRequestOf } from "../attach-request.ts";
 import { readNodeStats } from "../node-stats.ts";
-import { type CgroupLayout, detectCgroups, updatePodCgroup } from "../embedded/cgroup.ts";
+import { canLimitSwap, type CgroupLayout, detectCgroups, updatePodCgroup } from "../embedded/cgroup.ts";
 import { logFilesOf, measureLog, shiftLogFiles } from "../logs/log-files.ts";
 import { readCriLog } from "../logs/read-cri-log.ts";
 import { dialIn } from "../streams/dial.ts";
@@ -502,7 +502,13 @@ class CriRuntime implements Runtime {
     const { cgroupDriver } = this.#daemon;
     const { directory, network } = this.#options;
     const cgroupVersion = this.#cgroups?.version ?? 2;
-    return { owner: ownerOf(directory), cgroupDriver, cgroupVersion, forwardsHostPorts: network === undefined };
+    return {
+      owner: ownerOf(directory),
+      cgroupDriver,
+      cgroupVersion,
+      canLimitSwap: this.#cgroups && canLimitSwap(this.#cgroups),
+      forwardsHostPorts: network === undefined,
+    };
   }
 }
 

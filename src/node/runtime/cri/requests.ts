@@ -26,6 +26,7 @@ export interface RequestContext {
   readonly owner: string;
   readonly cgroupDriver: Daemon["cgroupDriver"];
   readonly cgroupVersion: 1 | 2;
+  readonly canLimitSwap?: boolean | undefined;
   /** False with the built-in network, which handles host ports itself. */
   readonly forwardsHostPorts?: boolean;
 }
@@ -93,6 +94,7 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
     imageSubPath: subPath,
     readonly: true,
   }));
+  const swap = context.canLimitSwap && { "memory.swap.max": "0" };
   return {
     metadata: { name, attempt },
     command,
@@ -121,7 +123,7 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
         ...resourcesOf(config.resources, 0),
         oomScoreAdj: config.resources.oomScoreAdj,
         // Make the OOM killer kill all of the container's processes together.
-        unified: context.cgroupVersion === 2 ? entriesOf({ "memory.oom.group": "1" }) : [],
+        unified: context.cgroupVersion === 2 ? entriesOf({ "memory.oom.group": "1", ...swap }) : [],
       },
       securityContext: securityOf(config, context),
     },

@@ -24,8 +24,13 @@ test("with cgroup v2, a pod gets its limits and its parent cgroups get their wei
   }
 });
 
+const none = { cpuShares: 0, cpuQuotaUs: 0, cpuPeriodUs: 0, memoryLimitBytes: 0, oomScoreAdj: 0, pidsLimit: 0 };
+
+test("with cgroup v2, a container without a memory limit cannot swap", () => {
+  expect(v2Settings(none).find(({ file }) => file === "memory.swap.max")?.value).toBe("0");
+});
+
 test("cgroup v2 limits huge pages when they are reserved, not only when they are touched", () => {
-  const none = { cpuShares: 0, cpuQuotaUs: 0, cpuPeriodUs: 0, memoryLimitBytes: 0, oomScoreAdj: 0, pidsLimit: 0 };
   const hugePages = [
     { pageBytes: 2 ** 21, bytes: 2 ** 23 },
     { pageBytes: 2 ** 30, bytes: 0 },

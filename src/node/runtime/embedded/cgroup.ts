@@ -53,6 +53,13 @@ export function cgroupDirectories(layout: CgroupLayout, path: string): readonly 
   return [...new Set(Object.values(layout.mounts).map((mountPoint) => join(mountPoint, path)))];
 }
 
+/** Returns whether cgroup v2 can limit swap. The root cgroup never has the file, so its children are checked. */
+export function canLimitSwap({ mounts: { unified } }: CgroupLayout): boolean {
+  return (
+    unified !== undefined && readdirSync(unified).some((name) => existsSync(join(unified, name, "memory.swap.max")))
+  );
+}
+
 /** Creates a cgroup and sets its limits. Idempotent. */
 export function createCgroup(
   layout: CgroupLayout,
@@ -197,8 +204,8 @@ export function v2Settings(resources: ContainerResources): readonly CgroupSettin
   }
   if (resources.memoryLimitBytes > 0) {
     settings.push({ controller: "memory", file: "memory.max", value: String(resources.memoryLimitBytes) });
-    settings.push({ controller: "memory", file: "memory.swap.max", value: "0", optional: true });
   }
+  settings.push({ controller: "memory", file: "memory.swap.max", value: "0", optional: true });
   // Make the OOM killer kill the whole cgroup, so that a container is never left with only some of its processes.
   settings.push({ controller: "memory", file: "memory.oom.group", value: "1", optional: true });
   return [...settings, ...pidsSettings(resources.pidsLimit), ...hugePageSettings(resources)];

@@ -205,6 +205,7 @@ describe("cgroups", () => {
     expect(written(updateSettings(2, { ...resources, cpuQuotaUs: 0, memoryLimitBytes: 0 }))).toEqual({
       "cpu.max": "max",
       "memory.max": "max",
+      "memory.swap.max": "0",
       "cpu.weight": String(cpuWeight(resources.cpuShares)),
     });
     expect([2, 1024, 262144].map(cpuWeight)).toEqual([1, 39, 10000]);
