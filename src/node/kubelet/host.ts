@@ -94,6 +94,8 @@ export interface VolumeFile {
   readonly path: string;
   readonly content: Uint8Array;
   readonly mode: number;
+  /** Only such files belong to `VolumeOwner.uid`. The others belong to root. */
+  readonly isPrivate?: boolean;
 }
 
 export interface VolumeOwner {

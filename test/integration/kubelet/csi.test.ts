@@ -7,6 +7,7 @@ import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
 import { driverName, recordOf } from "../../support/csi-driver.ts";
 import { claimName, csi, socket, start, status, user } from "./csi-harness.ts";
 import { nodeName, startKubelet } from "./harness.ts";
+import { configOf, statusOf } from "./pods.ts";
 import { textOf } from "../../support/problems.ts";
 
 const { csiDrivers, csiNodes, nodes, persistentVolumeClaims, persistentVolumes, pods, secrets, volumeAttachments } =
@@ -239,6 +240,45 @@ test.each([
   await s.t.createPod("second", { ...user, securityContext: { fsGroup: 3000 } });
   await s.t.untilPhase("second", "Running");
   expect(groups).toEqual([...expected]);
+});
+
+test("fsGroup is applied again after a reboot", async () => {
+  await using s = await start({ attachRequired: false, fsGroupPolicy: "File" });
+  const groups: number[] = [];
+  s.t.host.setGroup = async (_path, gid) => void groups.push(gid);
+  await s.bind();
+  await s.t.createPod("user", { ...user, securityContext: { fsGroup: 2000 } });
+  await s.t.untilPhase("user", "Running");
+  await s.t.kubelet.stop();
+  s.t.runtime.killSandbox((await s.t.runtime.listSandboxes())[0]!.id);
+  await s.t.restart();
+  await s.t.until("user", (pod) => statusOf(pod, "app")?.restartCount === 1);
+  expect(groups).toEqual([2000, 2000]);
+});
+
+test("a local volume passes its group annotation and its ro option to the container", async () => {
+  await using s = await start();
+  await s.bind({
+    csi: undefined,
+    local: { path: "/disk" },
+    mountOptions: ["ro"],
+    nodeAffinity: affinityToNode(nodeName),
+  });
+  const volume = (await s.client.list(resourceReferences.persistentVolumes)).items[0]!;
+  volume.metadata.annotations = { "pv.beta.kubernetes.io/gid": "1234" };
+  await s.client.update(resourceReferences.persistentVolumes, volume);
+  await s.t.createPod("user", user);
+  await s.t.untilPhase("user", "Running");
+  const { security, mounts } = await configOf(s.t);
+  expect([security.supplementalGroups, mounts[0]!.readOnly]).toEqual([[1234], true]);
+});
+
+test("a local volume of another node is not mounted", async () => {
+  await using s = await start();
+  await s.bind({ csi: undefined, local: { path: "/disk" }, nodeAffinity: affinityToNode("other") });
+  await s.t.createPod("user", user);
+  await s.t.eventually(async () => (await s.t.events("user")).length > 0);
+  expect(await s.t.events("user")).toEqual([expect.stringMatching(/^FailedMount.*node affinity/)]);
 });
 
 test("a mounted volume grows when its claim says so, and a refusal is written into the claim", async () => {

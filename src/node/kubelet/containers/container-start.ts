@@ -185,7 +185,11 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     });
     const imageMounts = imageVolumeMountsOf(pod, container).map((each) => imageMountOf(each, env));
     const claimed = await options.devices.injectionFor(pod, container);
-    const injection = { ...claimed, devices: [...claimed.devices, ...volumes.devicesOf(pod, container)] };
+    const injection = {
+      ...claimed,
+      groups: [...claimed.groups, ...volumes.groupsOf(pod)],
+      devices: [...claimed.devices, ...volumes.devicesOf(pod, container)],
+    };
     const own = [...(await volumes.mountsOf(pod, container, env, features)), ...injection.mounts];
     const mounts = [...own, ...(await kubeletMounts(request, own))];
     const config = containerConfigOf({

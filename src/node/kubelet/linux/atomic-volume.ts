@@ -28,6 +28,7 @@ import { dirname, join } from "node:path/posix";
 import type { VolumeFile, VolumeOwner } from "../host.ts";
 
 const dataLink = "..data";
+const setgid = 0o2000;
 
 export async function writeAtomicVolume(
   directory: string,
@@ -35,21 +36,13 @@ export async function writeAtomicVolume(
   owner: VolumeOwner,
 ): Promise<void> {
   await mkdir(directory, { recursive: true });
-  await chmod(directory, 0o777);
+  await giveDirectory(directory, owner, 0o777);
   const wanted = files.map((file) => ({ ...file, path: checkedPath(file.path) }));
   const current = await readlink(join(directory, dataLink)).catch(() => undefined);
-  if (current !== undefined && (await isCurrent(join(directory, current), wanted))) return;
+  const isUnchanged = current !== undefined && (await isCurrent(join(directory, current), wanted));
+  const fresh = isUnchanged ? join(directory, current) : await replaceData(directory, wanted, owner);
 
-  const stamp = new Date().toISOString().slice(0, 19).replace(/[-:T]/g, "_");
-  const fresh = await mkdtemp(join(directory, `..${stamp}.`));
-  await giveDirectory(fresh, owner);
-  for (const file of wanted) await writeOne(fresh, file, owner);
-
-  const temporary = join(directory, "..data_tmp");
-  await rm(temporary, { force: true });
-  await symlink(fresh.slice(directory.length + 1), temporary);
-  await rename(temporary, join(directory, dataLink));
-
+  // The links are checked even if the data is unchanged, because a crash may have interrupted this step.
   const visible = new Set(wanted.map(({ path }) => path.split("/")[0]!));
   const entries = await readdir(directory, { withFileTypes: true });
   for (const name of visible.difference(new Set(entries.map((entry) => entry.name)))) {
@@ -61,6 +54,20 @@ export async function writeAtomicVolume(
     if (isOldData) await rm(join(directory, name), { recursive: true, force: true });
     else if (entry.isSymbolicLink() && name !== dataLink && !visible.has(name)) await unlink(join(directory, name));
   }
+}
+
+/** Returns the new data directory. */
+async function replaceData(directory: string, files: readonly VolumeFile[], owner: VolumeOwner): Promise<string> {
+  const stamp = new Date().toISOString().slice(0, 19).replace(/[-:T]/g, "_");
+  const fresh = await mkdtemp(join(directory, `..${stamp}.`));
+  await giveDirectory(fresh, owner);
+  for (const file of files) await writeOne(fresh, file, owner);
+
+  const temporary = join(directory, "..data_tmp");
+  await rm(temporary, { force: true });
+  await symlink(fresh.slice(directory.length + 1), temporary);
+  await rename(temporary, join(directory, dataLink));
+  return fresh;
 }
 
 function checkedPath(path: string): string {
@@ -93,7 +100,11 @@ async function listFiles(directory: string): Promise<readonly string[]> {
   return names.filter((_, index) => !kinds[index]);
 }
 
-async function writeOne(root: string, { path, content, mode }: VolumeFile, owner: VolumeOwner): Promise<void> {
+async function writeOne(
+  root: string,
+  { path, content, mode, isPrivate }: VolumeFile,
+  owner: VolumeOwner,
+): Promise<void> {
   const full = join(root, path);
   const parents = path.split("/").slice(0, -1);
   for (const [index] of parents.entries()) {
@@ -103,12 +114,13 @@ async function writeOne(root: string, { path, content, mode }: VolumeFile, owner
   }
   await mkdir(dirname(full), { recursive: true });
   await writeFile(full, content);
-  if (owner.uid !== undefined || owner.gid !== undefined) await chown(full, owner.uid ?? 0, owner.gid ?? 0);
+  const uid = isPrivate ? owner.uid : undefined;
+  if (uid !== undefined || owner.gid !== undefined) await chown(full, uid ?? 0, owner.gid ?? 0);
   // chmod comes after chown, which clears set-id bits. The umask does not apply to chmod.
   await chmod(full, mode);
 }
 
-async function giveDirectory(path: string, { gid }: VolumeOwner): Promise<void> {
+async function giveDirectory(path: string, { gid }: VolumeOwner, mode = 0o755): Promise<void> {
   if (gid !== undefined) await chown(path, 0, gid);
-  await chmod(path, gid === undefined ? 0o755 : 0o2775);
+  await chmod(path, gid === undefined ? mode : mode | setgid);
 }

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import {
   chmodSync,
   lstatSync,
@@ -10,6 +10,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import * as promises from "node:fs/promises";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { join } from "node:path";
 import type { VolumeFile } from "../host.ts";
@@ -94,12 +95,45 @@ describe("atomically written volumes", () => {
 
   test.skipIf(cannotRun(noRoot))("have the owner of the volume", async () => {
     const volume = join(directory, "owned");
-    await host.writeVolume(volume, [file("a", "1", 0o440)], { uid: 1000, gid: 2000 });
+    await host.writeVolume(volume, [{ ...file("a", "1", 0o440), isPrivate: true }, file("b", "2")], {
+      uid: 1000,
+      gid: 2000,
+    });
+    expect([statSync(join(volume, "b")).uid, statSync(volume).gid, modeOf(volume)]).toEqual([0, 2000, "2777"]);
     const { uid, gid } = statSync(join(volume, "a"));
     expect([uid, gid, modeOf(join(volume, "a"))]).toEqual([1000, 2000, "440"]);
     const data = join(volume, readlinkSync(join(volume, "..data")));
-    expect([statSync(data).gid, modeOf(data)]).toEqual([2000, "2775"]);
+    expect([statSync(data).gid, modeOf(data)]).toEqual([2000, "2755"]);
   });
+
+  test("get the links that a crash left out", async () => {
+    const volume = join(directory, "interrupted");
+    await host.writeVolume(volume, [file("a", "1")], {});
+    await promises.unlink(join(volume, "a"));
+    await host.writeVolume(volume, [file("a", "1")], {});
+    expect(readFileSync(join(volume, "a"), "utf8")).toBe("1");
+  });
+});
+
+test("the end of a file is read", async () => {
+  writeFileSync(join(directory, "message"), "head tail");
+  expect(new TextDecoder().decode(await host.readFile(join(directory, "message"), 4, "end"))).toBe("tail");
+});
+
+test("a subPath can be below the host's root, and can be created by two pods at once", async () => {
+  const path = join(directory, "contended");
+  const resolve = () => host.resolveBelow("/", path);
+  expect(await Promise.all([resolve(), resolve()])).toEqual([path, path]);
+});
+
+test("fsGroup continues after a failed chown, and reaches names that are not UTF-8", async () => {
+  const volume = join(directory, "squashed");
+  const path = Buffer.concat([Buffer.from(`${volume}/`), Buffer.of(0xe9)]);
+  mkdirSync(volume);
+  writeFileSync(path, "", { mode: 0o600 });
+  using chown = spyOn(promises, "chown").mockRejectedValue(Object.assign(new Error(), { code: "EPERM" }));
+  await host.setGroup(volume, 2000);
+  expect([chown.mock.calls.length, statSync(path).mode & 0o777]).toEqual([2, 0o660]);
 });
 
 describe("subpaths", () => {

@@ -13,7 +13,7 @@ export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumeP
 
   async function setUp(given: string, request: VolumeRequest): Promise<ReadyVolume> {
     const { persistent, readOnly } = request;
-    const { hostPath, volumeMode } = persistent!.spec!;
+    const { hostPath, volumeMode, mountOptions = [] } = persistent!.spec!;
     const isBlock = volumeMode === "Block";
     await paths.admit(request.pod, normalizeHostPath(given));
     const { path, isResolved } = await paths.resolve(given);
@@ -27,7 +27,14 @@ export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumeP
     // As upstream, `fsGroup` does not apply to a hostPath.
     if (hostPath) return { path, isResolved, readOnly, appliesFsGroup: false, usage };
     // Expansion is a no-op, because the administrator has already enlarged the storage.
-    return { path, isResolved, readOnly, appliesFsGroup: !isBlock, usage, expand: async () => undefined };
+    return {
+      path,
+      isResolved,
+      readOnly: readOnly || mountOptions.includes("ro"),
+      appliesFsGroup: !isBlock,
+      usage,
+      expand: async () => undefined,
+    };
   }
 
   /**

@@ -1,11 +1,19 @@
 /** Sets up the pod volumes that plugins provide: claims, and inline CSI and NFS volumes. */
-import { isBoundTo, isReason, localVolumeDriver, storageBytes } from "#api/index.ts";
+import {
+  isBoundTo,
+  isControlledBy,
+  isReason,
+  localVolumeDriver,
+  nodeTestFromSelector,
+  storageBytes,
+} from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
+import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import { errorMessage, within, type World } from "#lib/base/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
-import { claimNameOf, isTerminalPhase, specOf } from "../pod/pod-spec.ts";
+import { claimNameOf, specOf } from "../pod/pod-spec.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 import type { ClaimSample } from "../stats/sampler.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
@@ -21,6 +29,8 @@ export interface PodStorageOptions {
   readonly references: ReferenceCache;
   readonly plugins: readonly VolumePlugin[];
   readonly monitor: MountMonitor;
+  readonly runtime: Pick<Runtime, "listSandboxes" | "listContainers">;
+  readonly node: () => Node | undefined;
   readonly pods: () => Iterable<Pod>;
 }
 
@@ -82,20 +92,31 @@ export class PodStorage {
 
   /**
    * Applications tighten the modes of their files, and break if the modes change again. Ownership is therefore set only
-   * before a pod's first container, and on a local volume only if no pod uses it (upstream's `pkg/volume/local`).
+   * before a sandbox's first container, and on a local volume only if no pod uses it (upstream's `pkg/volume/local`).
    */
   async #applyFsGroup(pod: Pod, ready: ReadyVolume, persistent: PersistentVolume | undefined): Promise<void> {
     const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
-    if (fsGroup === undefined || !ready.appliesFsGroup || ready.readOnly || hasStarted(pod)) return;
+    if (fsGroup === undefined || !ready.appliesFsGroup || ready.readOnly) return;
+    const started = await this.#startedPodUids();
+    if (started.has(pod.metadata.uid!)) return;
     const { host, events, pods } = this.#options;
     const isLocal = persistent && (persistent.spec!.csi?.driver ?? localVolumeDriver) === localVolumeDriver;
-    const isUser = (other: Pod) =>
-      usesVolume(other, persistent!) && hasStarted(other) && !isTerminalPhase(other.status?.phase);
+    const isUser = (other: Pod) => usesVolume(other, persistent!) && started.has(other.metadata.uid!);
     const user = isLocal && [...pods()].find(isUser);
     if (!user) return host.setGroup(ready.path, fsGroup, fsGroupChangePolicy, ready.isResolved);
     if (specOf(user).securityContext?.fsGroup === fsGroup) return;
     const message = `fsGroup ${fsGroup} was not applied, because pod ${user.metadata.name} is using the volume`;
     events.pod(pod, "Warning", "AlreadyMountedVolume", message);
+  }
+
+  /** Asks the runtime, because a pod's status still lists its containers after a reboot. */
+  async #startedPodUids(): Promise<ReadonlySet<string>> {
+    const { runtime } = this.#options;
+    const containers = Map.groupBy(await runtime.listContainers(), ({ sandboxId }) => sandboxId);
+    const started = (await runtime.listSandboxes()).filter(({ id, state }) =>
+      containers.get(id)?.some((each) => state === "ready" || each.state === "running"),
+    );
+    return new Set(started.map(({ podUid }) => podUid));
   }
 
   /** Returns undefined before `setUp` has succeeded. */
@@ -175,7 +196,7 @@ export class PodStorage {
     const name = JSON.stringify(claimNameOf(pod, volume));
     const claim = this.#claimOf(pod, volume);
     if (!claim) throw new Error(`PersistentVolumeClaim ${name} not found`);
-    if (volume.ephemeral && !claim.metadata.ownerReferences?.some(({ uid }) => uid === pod.metadata.uid)) {
+    if (volume.ephemeral && !isControlledBy(claim, pod)) {
       throw new Error(`PVC ${name} was not created for the pod`);
     }
     if (claim.status?.phase !== "Bound") throw new Error(`PVC ${name} is not bound`);
@@ -187,7 +208,23 @@ export class PodStorage {
       });
     if (!found || !isBoundTo(found, claim)) throw new Error(`the PersistentVolume of PVC ${name} was not found`);
     checkMode(pod, volume.name!, found.spec?.volumeMode ?? "Filesystem");
+    await this.#checkAffinity(found);
     return found;
+  }
+
+  /** A pod that bypasses the scheduler would write to the same path on the wrong node. CSI drivers locate their own volumes. */
+  async #checkAffinity({ metadata, spec }: PersistentVolume): Promise<void> {
+    const required = spec?.csi ? undefined : spec?.nodeAffinity?.required;
+    // In offline mode there is no Node, and otherwise its labels may be outdated.
+    const node = this.#options.node();
+    if (!required || !node) return;
+    const matches = nodeTestFromSelector(required);
+    if (
+      matches(node) ||
+      matches(await this.#options.client.get(resourceReferences.nodes, { name: node.metadata.name! }))
+    )
+      return;
+    throw new Error(`this node does not match the node affinity of PersistentVolume ${metadata.name}`);
   }
 
   #callPlugin(request: VolumeRequest): Promise<ReadyVolume> {
@@ -255,8 +292,6 @@ const statusesOf = ({ status }: Pod) => [
   ...(status?.initContainerStatuses ?? []),
   ...(status?.containerStatuses ?? []),
 ];
-
-const hasStarted = (pod: Pod): boolean => statusesOf(pod).some(({ containerID }) => containerID);
 
 function usesVolume(pod: Pod, { spec }: PersistentVolume): boolean {
   const { namespace, name } = spec!.claimRef!;

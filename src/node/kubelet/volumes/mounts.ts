@@ -92,7 +92,7 @@ function nestedPaths(paths: readonly string[], outer: VolumeMount): readonly str
 function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly EnvironmentVariable[]): string {
   if (!subPathExpr) return subPath;
   const values = new Map(env.map(({ name, value }) => [name, value]));
-  const missing = referencesIn(subPathExpr).find((name) => !values.has(name));
+  const missing = referencesIn(subPathExpr).find((name) => !values.get(name));
   if (missing !== undefined) throw new ContainerConfigError(`missing value for ${JSON.stringify(missing)}`);
   return new Expander().expand(subPathExpr, (name) => values.get(name));
 }

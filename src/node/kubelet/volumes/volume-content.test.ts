@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Volume } from "#api/types/core.v1.ts";
-import { volumeContent, type VolumeContentInput } from "./volume-content.ts";
+import { tokenKey, volumeContent, type VolumeContentInput } from "./volume-content.ts";
 
 const megabyte = "x".repeat(2 ** 20);
 const input = {
@@ -20,4 +20,13 @@ test.each<Volume>([
   { name: "annotations", downwardAPI: { items: paths.map((path) => ({ path, fieldRef })) } },
 ])("a volume cannot multiply $name in the kubelet's memory", (volume) => {
   expect(() => void volumeContent(volume, input)).toThrow("the volume reads more than");
+});
+
+test("the pod's user owns only the credentials of a projected volume", () => {
+  const serviceAccountToken = { path: "token" };
+  const pod = { metadata: {}, spec: { securityContext: { runAsUser: 7 }, containers: [{ name: "app" }] } };
+  const sources = [{ serviceAccountToken }, { configMap: { name: "m", items: [{ key: "small", path: "small" }] } }];
+  const tokens = new Map([[tokenKey(serviceAccountToken), "t"]]);
+  const { files, owner } = volumeContent({ name: "v", projected: { sources } }, { ...input, pod, tokens });
+  expect(files.map(({ isPrivate }) => (isPrivate ? owner.uid : 0))).toEqual([7, 0]);
 });

@@ -70,11 +70,10 @@ export const tokenKey = ({ audience, expirationSeconds }: ServiceAccountTokenPro
 export function volumeContent(volume: Volume, input: VolumeContentInput): VolumeContent {
   const { pod, references } = input;
   const { fsGroup } = specOf(pod).securityContext ?? {};
-  // Token files are private: they belong to the fsGroup, and to the user that all containers share.
-  const owner: VolumeOwner = fsGroup === undefined ? {} : { gid: fsGroup };
-  const finish = (files: readonly VolumeFile[], ownerUid?: number): VolumeContent => ({
+  const owner: VolumeOwner = { uid: sharedUser(pod), gid: fsGroup };
+  const finish = (files: readonly VolumeFile[]): VolumeContent => ({
     files: fsGroup === undefined ? files : files.map((file) => ({ ...file, mode: file.mode | 0o440 })),
-    owner: ownerUid === undefined ? owner : { ...owner, uid: ownerUid },
+    owner,
   });
 
   if (volume.configMap) {
@@ -89,23 +88,15 @@ export function volumeContent(volume: Volume, input: VolumeContentInput): Volume
     const { items = [], defaultMode = defaultModeOfApi } = volume.downwardAPI;
     return finish(downwardFiles(items, defaultMode, input));
   }
-  return projected(volume, input, finish);
+  return finish(projectedFiles(volume, input, owner));
 }
 
-function projected(
-  volume: Volume,
-  input: VolumeContentInput,
-  finish: (files: readonly VolumeFile[], ownerUid?: number) => VolumeContent,
-): VolumeContent {
+function projectedFiles(volume: Volume, input: VolumeContentInput, { uid, gid }: VolumeOwner): readonly VolumeFile[] {
   const { pod } = input;
   const references = limited(input.references);
   const { sources = [], defaultMode = defaultModeOfApi } = volume.projected!;
-  let ownerUid: number | undefined;
-  const privateMode = (): number => {
-    const hasGroup = specOf(pod).securityContext?.fsGroup !== undefined;
-    ownerUid = sharedUser(pod);
-    return hasGroup || ownerUid !== undefined ? 0o600 : defaultMode;
-  };
+  // Credentials belong to the fsGroup, and to the user that all containers share.
+  const access = { isPrivate: true, mode: (uid ?? gid) === undefined ? defaultMode : 0o600 };
   const filesOf = (source: (typeof sources)[number]): readonly VolumeFile[] => {
     if (source.configMap) {
       const { name, items, optional } = source.configMap;
@@ -118,23 +109,22 @@ function projected(
     if (source.downwardAPI) return downwardFiles(source.downwardAPI.items ?? [], defaultMode, input);
     if (source.clusterTrustBundle) {
       const anchors = trustAnchors(source.clusterTrustBundle, input.certificates.trustBundles());
-      return [{ path: source.clusterTrustBundle.path, content: encode(anchors), mode: defaultMode }];
+      return [{ path: source.clusterTrustBundle.path, content: encode(anchors), ...access }];
     }
     if (source.podCertificate) {
       const { credentialBundlePath, keyPath, certificateChainPath } = source.podCertificate;
       const { key, chain } = input.certificates.credentialOf(pod, source.podCertificate);
-      const mode = privateMode();
       const texts = [
         [credentialBundlePath, key + chain],
         [keyPath, key],
         [certificateChainPath, chain],
       ] as const;
-      return texts.flatMap(([path, text]) => (path ? [{ path, content: encode(text), mode }] : []));
+      return texts.flatMap(([path, text]) => (path ? [{ path, content: encode(text), ...access }] : []));
     }
     if (source.serviceAccountToken) {
       const token = input.tokens.get(tokenKey(source.serviceAccountToken));
       if (token === undefined) throw new Error("failed to fetch token: no token was requested");
-      return [{ path: source.serviceAccountToken.path, content: encode(token), mode: privateMode() }];
+      return [{ path: source.serviceAccountToken.path, content: encode(token), ...access }];
     }
     throw new Error(`projection ${Object.keys(source)[0] ?? "without source"} is not supported by this node`);
   };
@@ -144,7 +134,7 @@ function projected(
     for (const { content } of own) count(content.length);
     return own;
   });
-  return finish(lastWins(files), ownerUid);
+  return lastWins(files);
 }
 
 /** Returns the containers' UID if they all use the same one. */

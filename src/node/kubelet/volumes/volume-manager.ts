@@ -47,6 +47,8 @@ export interface VolumeManager {
   annotationsOf(pod: Pod, container: Container): Promise<Record<string, string>>;
   /** Returns the container's volumes with `volumeMode: Block`. */
   devicesOf(pod: Pod, container: Container): readonly DeviceMapping[];
+  /** Returns the supplemental groups that the pod's PersistentVolumes require. */
+  groupsOf(pod: Pod): readonly number[];
   /** Returns the volume's directory on the host. The pod must have a volume with that name. */
   directoryOf(pod: Pod, volumeName: string): string;
 }
@@ -110,7 +112,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       const resolved = await guard.resolve(path);
       return host.prepareHostPath(resolved.path, volume.hostPath.type ?? "", resolved.isResolved);
     }
-    if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path);
+    if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path, facts);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
       const input = { pod, references: references.in(namespace!), facts, tokens: tokens.of(uid!), certificates };
@@ -122,7 +124,12 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   }
 
   /** Sets the mode and group only on a new volume. After that, the containers control both. */
-  async function setUpEmptyDir(pod: Pod, { medium, sizeLimit }: EmptyDirVolumeSource, path: string): Promise<void> {
+  async function setUpEmptyDir(
+    pod: Pod,
+    { medium, sizeLimit }: EmptyDirVolumeSource,
+    path: string,
+    facts: DownwardFacts,
+  ): Promise<void> {
     const isOnDisk = isEmptyDirOnDisk({ medium });
     if (isOnDisk && medium) throw new Error(`unknown storage medium ${JSON.stringify(medium)}`);
     const marker = `${path}.ready`;
@@ -131,13 +138,43 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     if (!isReady) await host.makeDirectory(path, 0o777);
     const size = medium?.startsWith("HugePages")
       ? { sizeBytes: units(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
-      : { sizeBytes: tmpfsBytes(pod, sizeLimit) };
+      : { sizeBytes: tmpfsBytes(pod, sizeLimit, facts) };
     // After a reboot, the marker still exists but the mount does not.
     const isNewMount = !isOnDisk && (await host.mountTmpfs(path, size));
     if (isReady && !isNewMount) return;
     const { fsGroup } = specOf(pod).securityContext ?? {};
     if (fsGroup !== undefined) await host.setGroup(path, fsGroup);
     await host.writeFileInPlace(marker, "", 0o600);
+  }
+
+  async function measured<T>(volume: Volume, setUp: () => Promise<T>): Promise<T> {
+    const endMount = options.metrics.beginMount(volume);
+    try {
+      const result = await setUp();
+      endMount("success");
+      return result;
+    } catch (error) {
+      endMount("fail-unknown");
+      throw new VolumeError(volume.name!, error);
+    }
+  }
+
+  /** Continues after a failure, so that a deleted ConfigMap does not let the pod's token expire. */
+  async function writeContent(pod: Pod, facts: DownwardFacts) {
+    const failures: unknown[] = [];
+    const note = (error: unknown) => void failures.push(error);
+    const times = [await tokens.renew(pod).catch(note), await certificates.renew(pod).catch(note)];
+    let hasOldTokens = false;
+    for (const volume of usedVolumesOf(pod).filter(isContentVolume)) {
+      try {
+        await measured(volume, () => setUpVolume(pod, volume, facts));
+      } catch (error) {
+        note(error);
+        hasOldTokens ||= volume.projected !== undefined;
+      }
+    }
+    if (!hasOldTokens) tokens.markWritten(pod.metadata.uid!);
+    return { times, failures };
   }
 
   async function unmountStorage(podUid: string): Promise<void> {
@@ -149,7 +186,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   return {
     async setUp(pod, facts, signal) {
       await references.synced(pod.metadata.uid!);
-      const times = [await tokens.renew(pod), await certificates.renew(pod)];
+      const { times, failures } = await writeContent(pod, facts);
       // Setting up one host path can create the parent directories of another host path, so all paths are checked
       // first.
       await untilAborted(admitDirectories(pod, volumeDirectoriesOf(pod, storage), signal), signal);
@@ -157,18 +194,11 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         const paths = hostMountsOf({ ...specOf(pod), volumes: [volume] }).map(({ path }) => path);
         await admitOnce(pod, volume, paths, signal);
       }
-      for (const volume of usedVolumesOf(pod)) {
-        const endMount = options.metrics.beginMount(volume);
-        try {
-          if (isPluginVolume(volume)) times.push(await storage.setUp(pod, volume, signal));
-          else await setUpVolume(pod, volume, facts);
-          endMount("success");
-        } catch (error) {
-          endMount("fail-unknown");
-          throw new VolumeError(volume.name!, error);
-        }
+      for (const volume of usedVolumesOf(pod).filter((each) => !isContentVolume(each))) {
+        if (isPluginVolume(volume)) times.push(await measured(volume, () => storage.setUp(pod, volume, signal)));
+        else await measured(volume, () => setUpVolume(pod, volume, facts));
       }
-      tokens.markWritten(pod.metadata.uid!);
+      if (failures.length > 0) throw failures[0];
       const sources = usedVolumesOf(pod).map((volume) => ({
         volume,
         persistent: storage.boundVolume(pod, volume.name!),
@@ -229,6 +259,11 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         // The parent of all pod directories stands for everything that the kubelet provides, such as tokens and emptyDirs.
         { containerPath: "", path: dirname(options.podDirectory(pod.metadata.uid!)), holdsData: false },
       ]),
+    groupsOf: (pod) =>
+      usedVolumesOf(pod)
+        .map(({ name }) => storage.boundVolume(pod, name)?.metadata.annotations?.["pv.beta.kubernetes.io/gid"] ?? "")
+        .filter((text) => /^\d+$/.test(text) && Number(text) < 2 ** 32)
+        .map(Number),
     devicesOf: (pod, { volumeDevices = [] }) =>
       volumeDevices.map(({ name, devicePath }) => {
         const { path, readOnly } = storage.get(pod, name)!;
@@ -240,7 +275,9 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 /**
  * The files count toward the pod's memory, so the pod's memory limit caps the size too. 0 selects the kernel's default.
  */
-function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
-  const limits = [units(sizeLimit), podCgroupOf(pod).memoryLimitBytes].filter((bytes) => bytes > 0);
+function tmpfsBytes(pod: Pod, sizeLimit: string | undefined, { allocatable }: DownwardFacts): number {
+  const limits = [units(sizeLimit), podCgroupOf(pod).memoryLimitBytes, units(allocatable.memory)].filter(
+    (bytes) => bytes > 0,
+  );
   return limits.length === 0 ? 0 : Math.min(...limits);
 }

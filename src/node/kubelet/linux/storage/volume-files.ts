@@ -13,6 +13,12 @@ export function undefinedIfMissing(error: NodeJS.ErrnoException): undefined {
   throw error;
 }
 
+/** Immutable files, snapshot directories and NFS servers with `root_squash` refuse changes, but the volume is usable. */
+function ignoreRefusal(error: NodeJS.ErrnoException): void {
+  const refusals = ["EPERM", "EACCES", "EROFS", "EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EDQUOT"];
+  if (!refusals.includes(error.code ?? "")) throw error;
+}
+
 /** Limited because each directory level keeps a file descriptor open. */
 const nestingMax = 500;
 const groupMode = 0o2770;
@@ -30,8 +36,8 @@ export async function setGroup(path: string, gid: number, policy?: string, isRes
  * modify the tree concurrently, so all changes go through file descriptors. A container that swaps a name for a symlink
  * therefore cannot redirect a change.
  */
-async function setGroupBelow(path: string, gid: number, depth = 0): Promise<void> {
-  if (depth > nestingMax) throw new Error(`${path} is nested too deeply to apply fsGroup`);
+async function setGroupBelow(path: string | Buffer, gid: number, depth = 0): Promise<void> {
+  if (depth > nestingMax) throw new Error("the volume is nested too deeply to apply fsGroup");
   const file = await open(path, pathOnly).catch(undefinedIfMissing);
   if (!file) return;
   try {
@@ -40,9 +46,10 @@ async function setGroupBelow(path: string, gid: number, depth = 0): Promise<void
     if (info.isSymbolicLink()) return;
     // Change a directory after its contents, so that `OnRootMismatch` never skips a half-finished tree.
     if (info.isDirectory())
-      for (const name of await readdir(self)) await setGroupBelow(`${self}/${name}`, gid, depth + 1);
-    await chown(self, info.uid, gid);
-    await chmod(self, (info.mode & 0o7777) | (info.isDirectory() ? groupMode : 0o660));
+      for (const name of await readdir(self, "buffer"))
+        await setGroupBelow(Buffer.concat([Buffer.from(`${self}/`), name]), gid, depth + 1);
+    await chown(self, info.uid, gid).catch(ignoreRefusal);
+    await chmod(self, (info.mode & 0o7777) | (info.isDirectory() ? groupMode : 0o660)).catch(ignoreRefusal);
   } finally {
     await file.close();
   }
@@ -54,14 +61,15 @@ async function setGroupBelow(path: string, gid: number, depth = 0): Promise<void
  */
 export async function resolveBelow(root: string, relative: string, isResolved = false): Promise<string> {
   const base = isResolved ? root : await realpath(root);
-  const inside = (path: string) => path === base || path.startsWith(`${base}/`);
+  const inside = (path: string) => path === base || path.startsWith(join(base, "/"));
   let current = base;
   for (const part of relative.split("/").filter((each) => each !== "" && each !== ".")) {
     const next = join(current, part);
     const resolved = await realpath(next).catch(undefinedIfMissing);
     if (resolved === undefined) {
       // mkdir on a dangling link would create a directory elsewhere.
-      if (await lstat(next).catch(undefinedIfMissing)) throw new Error(`${relative} is a dangling symbolic link`);
+      if ((await lstat(next).catch(undefinedIfMissing))?.isSymbolicLink())
+        throw new Error(`${relative} is a dangling symbolic link`);
       await makeBelow(current, part);
       current = next;
       continue;
@@ -80,10 +88,16 @@ async function makeBelow(parent: string, name: string): Promise<void> {
     if ((await readlink(self)) !== parent)
       throw new Error(`${parent} changed while a directory was being created in it`);
     const { mode, uid, gid } = await directory.stat();
-    await mkdir(`${self}/${name}`);
+    try {
+      await mkdir(`${self}/${name}`);
+    } catch (error) {
+      // Another pod may have created the same subPath. Its owner and mode are then left alone.
+      if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+      return await (await open(`${self}/${name}`, directoryOnly)).close();
+    }
     const made = await open(`${self}/${name}`, directoryOnly);
     try {
-      await made.chown(uid, gid);
+      await made.chown(uid, gid).catch(ignoreRefusal);
       await made.chmod(mode & 0o7777);
     } finally {
       await made.close();

@@ -56,8 +56,8 @@ export interface CsiVolumesOptions {
 
 const republishMs = 60_000;
 const unstageBackoff = { initialMs: 500, maxMs: 120_000 } as const;
-/** Nodes may not watch VolumeAttachments, so they poll: quickly at first, then once per second. */
-const attachmentPoll = { initialMs: 20, maxMs: 1_000, timeoutMs: 120_000 } as const;
+/** Nodes may not watch VolumeAttachments, so they poll: quickly at first, then once per second, and finally slowly. */
+const attachmentPoll = { initialMs: 20, maxMs: 1_000, slowMs: 5_000, quickRetries: 25, timeoutMs: 120_000 } as const;
 /**
  * After these errors, the driver may still be working, or may have succeeded. After any other error, the driver has
  * mounted nothing.
@@ -251,7 +251,8 @@ export class CsiVolumes implements VolumePlugin {
           `timed out waiting for VolumeAttachment ${record.attachmentID}: ${attachError?.message ?? "not attached"}`,
         );
       }
-      await sleep(world.clock, backoffMs(attachmentPoll, retries, world.random));
+      const { quickRetries, slowMs } = attachmentPoll;
+      await sleep(world.clock, retries < quickRetries ? backoffMs(attachmentPoll, retries, world.random) : slowMs);
     }
   }
 

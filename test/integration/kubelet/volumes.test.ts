@@ -1,0 +1,36 @@
+/** Tests how the kubelet sets up and refreshes a pod's own volumes. */
+import { expect, spyOn, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { startKubelet } from "./harness.ts";
+import { container, isReady, waitingReason } from "./pods.ts";
+
+const { configMaps } = resourceReferences;
+
+test("a volume that fails to refresh does not keep the others from refreshing", async () => {
+  await using t = await startKubelet();
+  const names = ["deleted", "updated"];
+  const metadataOf = (name: string) => ({ name, namespace: "default" });
+  for (const name of names) await t.client.create(configMaps, { metadata: metadataOf(name) });
+  await t.createPod("p", { volumes: names.map((name) => ({ name, configMap: { name } })) });
+  await t.until("p", isReady);
+  await t.client.delete(configMaps, metadataOf("deleted"));
+  await t.eventually(async () => (await t.events("p")).join().includes("FailedMount"));
+  await t.client.update(configMaps, { metadata: metadataOf("updated"), data: { key: "new" } });
+  await t.until("p", () => [...t.host.volumes.values()].flat().length === 1, { seconds: 5 });
+});
+
+test("an empty variable in subPathExpr does not mount the whole volume", async () => {
+  await using t = await startKubelet();
+  const volumeMounts = [{ name: "data", mountPath: "/data", subPathExpr: "$(TENANT)" }];
+  const containers = [container("app", { env: [{ name: "TENANT" }], volumeMounts })];
+  await t.createPod("p", { containers, volumes: [{ name: "data", emptyDir: {} }] });
+  await t.until("p", (pod) => waitingReason(pod) === "CreateContainerConfigError", { seconds: 5 });
+});
+
+test("an emptyDir in memory is as large as the allocatable memory by default", async () => {
+  await using t = await startKubelet({ allocatable: { memory: "1Gi" } });
+  const mount = spyOn(t.host, "mountTmpfs");
+  await t.createPod("p", { volumes: [{ name: "data", emptyDir: { medium: "Memory" } }] });
+  await t.until("p", isReady);
+  expect(mount.mock.calls[0]![1]).toEqual({ sizeBytes: 2 ** 30 });
+});
