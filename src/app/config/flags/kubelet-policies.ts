@@ -35,6 +35,9 @@ export function kubeletPolicies(values: FlagValues): KubeletPolicies {
   if (imageLowThreshold >= (imageHighThreshold ?? 85)) {
     throw new ConfigError("--image-gc-low-threshold must be below --image-gc-high-threshold");
   }
+  if (values.imageAgeMaxMs > 0 && values.imageAgeMaxMs <= values.imageAgeMinMs) {
+    throw new ConfigError("--image-maximum-gc-age must be above --minimum-image-ttl-duration");
+  }
   return {
     eviction: {
       thresholds: evictionThresholds(values),
@@ -45,6 +48,7 @@ export function kubeletPolicies(values: FlagValues): KubeletPolicies {
       highThresholdPercent: imageHighThreshold,
       lowThresholdPercent: imageLowThreshold,
       minimumAgeMs: values.imageAgeMinMs,
+      maximumAgeMs: values.imageAgeMaxMs,
     },
     podPidsLimit: podMaxPids > 0 ? podMaxPids : undefined,
     restartDelayMsMax: values.restartDelayMsMax,

@@ -62,6 +62,13 @@ export const resourceFlags = {
     default: "2m",
     read: read.duration(0),
   },
+  imageAgeMaxMs: {
+    flag: "--image-maximum-gc-age <time>",
+    description: "remove images that have been unused for this long; 0s keeps them while the disk has space",
+    isRare: true,
+    default: "0s",
+    read: read.duration(0),
+  },
   containerLogMaxSize: {
     flag: "--container-log-max-size <bytes>",
     description: "size at which a container log is rotated",

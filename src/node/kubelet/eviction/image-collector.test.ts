@@ -56,6 +56,14 @@ async function start(names: readonly string[], options: Partial<ImageCollectorOp
   return { world, runtime, collector, put, left, collectAt, events, onRemoved };
 }
 
+test("an image that is unused for the maximum age is removed from a disk with space", async () => {
+  const policy = { highThresholdPercent: 90, lowThresholdPercent: 80, minimumAgeMs: 0, maximumAgeMs: 1.5 * minuteMs };
+  const { collectAt, put } = await start(["old", "by-id"], { policy });
+  put("new");
+  expect(await collectAt(50)).toEqual(["old", "by-id", "new"]);
+  expect(await collectAt(50)).toEqual(["by-id", "new"]);
+});
+
 test("images are removed only from a full disk, no more than needed, and not after a stop", async () => {
   const { world, collector, collectAt, events, onRemoved } = await start(["a", "b"]);
   await world.advance(minuteMs);

@@ -4,7 +4,14 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { ImageStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { containersOf } from "../pod/pod-spec.ts";
-import { bytesToFree, type ImagePolicy, type ImageRecords, imagesToRemove, recordImages } from "./unused-images.ts";
+import {
+  bytesToFree,
+  expiredImages,
+  type ImagePolicy,
+  type ImageRecords,
+  imagesToRemove,
+  recordImages,
+} from "./unused-images.ts";
 
 export interface ImageCollectorOptions {
   readonly world: World;
@@ -24,11 +31,13 @@ const periodMs = 60_000;
 
 export class ImageCollector {
   readonly #options: ImageCollectorOptions;
+  readonly #startedAtMs: number;
   #records: ImageRecords | undefined;
   #cancel: Cancel = () => undefined;
 
   constructor(options: ImageCollectorOptions) {
     this.#options = options;
+    this.#startedAtMs = options.world.clock.monotonicMs();
   }
 
   async start(): Promise<void> {
@@ -50,6 +59,11 @@ export class ImageCollector {
 
   async #collect(): Promise<void> {
     const { runtime, directory, policy, events } = this.#options;
+    const { maximumAgeMs } = policy;
+    if (maximumAgeMs)
+      await this.#remove((records, nowMs) =>
+        expiredImages(records, { maximumAgeMs, startedAtMs: this.#startedAtMs, nowMs }),
+      );
     const supply = (await runtime.nodeStats(directory)).supplies["imagefs.available"];
     const wanted = supply ? bytesToFree(policy, supply) : 0;
     if (wanted === 0) {
@@ -62,13 +76,17 @@ export class ImageCollector {
     events.node("Warning", "FreeDiskSpaceFailed", message);
   }
 
+  #free(wanted: { readonly bytes: number; readonly minimumAgeMs: number }): Promise<number> {
+    return this.#remove((records, nowMs) => imagesToRemove(records, { ...wanted, nowMs }));
+  }
+
   /** Returns the total size of the removed images. */
-  async #free(wanted: { readonly bytes: number; readonly minimumAgeMs: number }): Promise<number> {
+  async #remove(select: (records: ImageRecords, nowMs: number) => readonly ImageStatus[]): Promise<number> {
     const { world, runtime, onRemoved } = this.#options;
     const records = await this.#withoutNeeded(await this.#record());
     const nowMs = world.clock.monotonicMs();
     let freed = 0;
-    for (const { id, repoTags, sizeBytes } of imagesToRemove(records, { ...wanted, nowMs })) {
+    for (const { id, repoTags, sizeBytes } of select(records, nowMs)) {
       try {
         // The image may have been loaded or retagged since it was listed.
         const present = await runtime.images.status(id);

@@ -9,6 +9,8 @@ export interface ImagePolicy {
   readonly lowThresholdPercent: number;
   /** Younger images are kept, unless pods would otherwise be evicted. */
   readonly minimumAgeMs: number;
+  /** An image that has been unused for longer is removed even if the disk has space. 0 or undefined disables this. */
+  readonly maximumAgeMs?: number;
 }
 
 export interface ImageRecord {
@@ -55,6 +57,23 @@ export function imagesToRemove(
     freed += image.sizeBytes;
     return [image];
   });
+}
+
+/** Earlier use is unknown, so no image counts as unused before `startedAtMs`. */
+export function expiredImages(
+  records: ImageRecords,
+  {
+    maximumAgeMs,
+    startedAtMs,
+    nowMs,
+  }: { readonly maximumAgeMs: number; readonly startedAtMs: number; readonly nowMs: number },
+): readonly ImageStatus[] {
+  return [...records.values()]
+    .filter(
+      ({ image, isUsed, lastUsedMs }) =>
+        !image.pinned && !isUsed && nowMs - Math.max(lastUsedMs, startedAtMs) > maximumAgeMs,
+    )
+    .map(({ image }) => image);
 }
 
 const compare = (a: number, b: number): number => (a === b ? 0 : a - b);
