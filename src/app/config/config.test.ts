@@ -109,6 +109,8 @@ describe("settings", () => {
     [{ runtime: "podman" }, "use one of embedded, cri, docker, simulated"],
     [{ disable: "kublet" }, "use one of kubelet"],
     [{ logLevel: "loud" }, "use one of debug"],
+    [{ systemReserved: "pods=1" }, '--system-reserved: "pods=1" names no resource'],
+    [{ kubeReserved: "cpu=1,memory=-1" }, '--kube-reserved: "memory=-1" is not of the form'],
     [{ evictionHard: "disk<5%" }, '--eviction-hard: "disk<5%" has no known signal'],
     [{ evictionSoft: "memory.available<1Gi" }, "--eviction-soft-grace-period: the soft threshold of memory.available"],
     [{ imageGcLowThreshold: "85" }, "--image-gc-low-threshold must be below"],

@@ -168,6 +168,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
 
   return {
     async start() {
+      await node.enforcer.start();
       await eviction.watchPressure();
       await volumes.load();
       await pods.interruptions.load();
@@ -215,7 +216,9 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       devicePlugins: volumes.devicePlugins.methods,
     },
     problems: () => [
-      ...[node.problem, pods.watchdog.problem, eviction.problem()].filter((each) => each !== undefined),
+      ...[node.problem, node.enforcer.problem, pods.watchdog.problem, eviction.problem()].filter(
+        (each) => each !== undefined,
+      ),
       ...pods.workers.problems,
       ...pods.statuses.problems(),
       ...volumes.problems(),

@@ -7,6 +7,7 @@ import type { OfflineCache } from "#node/offline-mode/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { SharedImages } from "./containers/images.ts";
 import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
+import type { Reservations } from "./eviction/reserved.ts";
 import type { ImagePolicy } from "./eviction/unused-images.ts";
 import type { KubeletExtension } from "./extension.ts";
 import type { KubeletHost } from "./host.ts";
@@ -16,7 +17,7 @@ import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
 import type { ReachPeer } from "./storage/storage-host.ts";
 import type { IsQuarantined } from "./server/access/gate.ts";
 
-export interface KubeletOptions {
+export interface KubeletOptions extends Reservations {
   readonly world: World;
   readonly client: Client;
   /** The client's offline cache, which lets the kubelet start pods without the API server. */
@@ -36,7 +37,7 @@ export interface KubeletOptions {
   readonly addresses: NodeFacts["addresses"];
   /** Defaults to the machine's full resources. */
   readonly capacity?: Readonly<Record<string, string>>;
-  /** Defaults to the capacity minus the hard eviction thresholds. */
+  /** Defaults to the capacity minus the reservations and the hard eviction thresholds. */
   readonly allocatable?: Readonly<Record<string, string>>;
   readonly maxPods?: number;
   /** Whether containers without a seccomp profile get `RuntimeDefault`. Defaults to true. */

@@ -96,6 +96,8 @@ export interface Runtime {
     options: { readonly pauseMs: number; readonly entriesMax?: number },
   ): Promise<ContainerDiskSpace>;
 
+  /** Absent if containers are simulated. */
+  readonly allPodsCgroup?: AllPodsCgroup;
   readonly images: ImageService;
   /**
    * Calls `listener` when a sandbox may have changed, so that the kubelet can relist. Returns a function that
@@ -110,11 +112,27 @@ export interface Runtime {
  */
 export type EvictionSignal =
   | "memory.available"
+  | "allocatableMemory.available"
   | "nodefs.available"
   | "nodefs.inodesFree"
   | "imagefs.available"
   | "imagefs.inodesFree"
   | "pid.available";
+
+/** The `kubepods` cgroup. */
+export interface AllPodsCgroup {
+  /** Does nothing while the cgroup does not exist. Rejects if the runtime puts pods elsewhere. */
+  setLimits(limits: AllPodsLimits): Promise<void>;
+  /** Excludes the page cache, like `memory.available`. */
+  usedMemoryBytes(): number;
+}
+
+/** An undefined limit is lifted, and an undefined CPU weight is left unchanged. */
+export interface AllPodsLimits {
+  readonly cpuShares?: number | undefined;
+  readonly memoryBytes?: number | undefined;
+  readonly pids?: number | undefined;
+}
 
 export interface Supply {
   readonly available: number;

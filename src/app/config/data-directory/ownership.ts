@@ -31,7 +31,7 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
   [/^kubelet\/(pods|logs|backup-views|host-paths|resource-claims|device-allocations)$/, "state"],
   [/^kubelet\/(plugins_registry|device-plugins|pod-resources|pods-api|plugins\/(kubernetes\.io|kubun\.dev))$/, "state"],
   [
-    /^kubelet\/(device-plugin-resources|interrupted-containers|(private-images|file-systems|stale-copies)\.json)(\.\w+)?$/,
+    /^kubelet\/(allocatable-enforced|device-plugin-resources|interrupted-containers|(private-images|file-systems|stale-copies)\.json)(\.\w+)?$/,
     "state",
   ],
   [/^providers\/(known_hosts|local\/[^/]+\/(pid|log))$/, "state"],

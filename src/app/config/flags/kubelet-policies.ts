@@ -6,7 +6,9 @@ import {
   type ImagePolicy,
   parseGracePeriods,
   parseMinimumReclaims,
+  parseReserved,
   parseThresholds,
+  type Reserved,
   ThresholdError,
   thresholdsOf,
 } from "#node/kubelet/eviction/index.ts";
@@ -16,6 +18,8 @@ import type { FlagValues } from "./flags.ts";
 import { shutdownPeriods } from "./pod-flags.ts";
 
 export interface KubeletPolicies {
+  readonly systemReserved: Reserved;
+  readonly kubeReserved: Reserved;
   readonly eviction: EvictionPolicy;
   readonly imageGarbageCollection: ImagePolicy;
   /** Undefined selects the kubelet's default. */
@@ -39,6 +43,8 @@ export function kubeletPolicies(values: FlagValues): KubeletPolicies {
     throw new ConfigError("--image-maximum-gc-age must be above --minimum-image-ttl-duration");
   }
   return {
+    systemReserved: named("--system-reserved", () => parseReserved(values.systemReserved)),
+    kubeReserved: named("--kube-reserved", () => parseReserved(values.kubeReserved)),
     eviction: {
       thresholds: evictionThresholds(values),
       transitionPeriodMs: values.pressureTransitionPeriodMs,

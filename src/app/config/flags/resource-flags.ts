@@ -6,6 +6,17 @@ import type { NodeFlag } from "./node-flag.ts";
 import * as read from "./read-flag.ts";
 
 export const resourceFlags = {
+  systemReserved: {
+    flag: "--system-reserved <resources>",
+    description: "resources that pods must leave for the host, such as cpu=500m,memory=1Gi",
+    readList: (texts) => texts,
+  },
+  kubeReserved: {
+    flag: "--kube-reserved <resources>",
+    description: "resources that pods must leave for the agent and the container runtime",
+    isRare: true,
+    readList: (texts) => texts,
+  },
   evictionHard: {
     flag: "--eviction-hard <thresholds>",
     description: "hard eviction thresholds (default: memory.available<100Mi, nodefs.available<10%, …)",

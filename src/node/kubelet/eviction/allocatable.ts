@@ -1,22 +1,60 @@
-/** Computes a node's allocatable resources. */
-import { formatQuantity, quantityFromValue } from "#api/index.ts";
-import { units } from "../pod/pod-spec.ts";
+/** Computes a node's allocatable resources, and the limits that enforce its reservations. */
+import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
+import type { AllPodsLimits } from "#node/runtime/index.ts";
+import { milli, units } from "../pod/pod-spec.ts";
+import { cpuSharesOf } from "../resize/sizes.ts";
+import type { Reservations } from "./reserved.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";
+
+type Quantities = Readonly<Record<string, string>>;
 
 const resources = { "memory.available": "memory", "nodefs.available": "ephemeral-storage" } as const;
 
-/** Returns the capacity minus the hard eviction thresholds, since pods that used that reserve would be evicted. */
+/**
+ * Returns the capacity minus the reservations and the hard eviction thresholds.
+ *
+ * @throws if the reservations exceed the capacity
+ */
 export function allocatableOf(
-  capacity: Readonly<Record<string, string>>,
+  capacity: Quantities,
   thresholds: readonly Threshold[],
-): Readonly<Record<string, string>> {
+  reservations: Reservations = {},
+): Quantities {
   const allocatable = { ...capacity };
-  for (const { signal, value, gracePeriodMs } of thresholds) {
-    const resource = resources[signal as keyof typeof resources];
-    if (resource === undefined || gracePeriodMs > 0) continue;
-    const amount = units(capacity[resource]);
-    const rest = Math.max(0, amount - amountOf(value, { capacity: amount, available: amount }));
-    allocatable[resource] = formatQuantity(quantityFromValue(rest, "BinarySI"));
+  const milliCpu = unreserved("cpu", capacity, reservations);
+  if (milliCpu !== undefined) allocatable.cpu = canonicalQuantity(`${milliCpu}m`);
+  for (const [signal, resource] of Object.entries(resources)) {
+    const hard = thresholds.find((each) => each.signal === signal && each.gracePeriodMs === 0);
+    const total = units(capacity[resource]);
+    const margin = hard ? amountOf(hard.value, { capacity: total, available: total }) : 0;
+    const rest = Math.max(0, (unreserved(resource, capacity, reservations) ?? total) - margin);
+    if (rest < total) allocatable[resource] = formatQuantity(quantityFromValue(rest, "BinarySI"));
   }
   return allocatable;
+}
+
+/** The limits include the eviction threshold, so that the kubelet can evict a pod before the kernel kills one. */
+export function allPodsLimitsOf(capacity: Quantities, reservations: Reservations): AllPodsLimits {
+  const milliCpu = unreserved("cpu", capacity, reservations);
+  return {
+    cpuShares: milliCpu === undefined ? undefined : cpuSharesOf(milliCpu),
+    memoryBytes: unreserved("memory", capacity, reservations),
+    pids: unreserved("pid", capacity, reservations),
+  };
+}
+
+/** Returns undefined if nothing is reserved. CPU is in millicores. */
+function unreserved(
+  resource: string,
+  capacity: Quantities,
+  { systemReserved, kubeReserved }: Reservations,
+): number | undefined {
+  const parse = resource === "cpu" ? milli : units;
+  const reserved = parse(systemReserved?.[resource]) + parse(kubeReserved?.[resource]);
+  if (reserved === 0) return undefined;
+  const total = capacity[resource];
+  if (reserved <= parse(total)) return parse(total) - reserved;
+  throw new Error(
+    `--system-reserved and --kube-reserved reserve more ${resource} than the node has (${total}); lower them`,
+  );
 }

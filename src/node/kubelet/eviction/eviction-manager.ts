@@ -20,7 +20,7 @@ import {
   type PressurePolicy,
 } from "./pressure.ts";
 import { type Candidate, evictionMessage, rankForEviction } from "./ranking.ts";
-import type { Threshold } from "./thresholds.ts";
+import { isMemorySignal, type Threshold } from "./thresholds.ts";
 import { resourceOf } from "./usage.ts";
 
 export interface EvictionPolicy extends PressurePolicy {
@@ -201,7 +201,7 @@ export class EvictionManager {
     const deficit = deficitOf(threshold, supplies, "withReclaim");
     const [first] = rankForEviction(candidates, { signal: threshold.signal, hasDedicatedImageFs, deficit });
     if (!first) return attemptPeriodMs;
-    const isMemory = threshold.signal === "memory.available";
+    const isMemory = isMemorySignal(threshold.signal);
     if (isMemory && this.#waitsForFreedMemory(threshold)) return afterKillMs;
     const message = evictionMessage(first, threshold, supplies);
     const graceSeconds = threshold.gracePeriodMs === 0 ? graceSecondsAtOnce : policy.podGraceSecondsMax;
@@ -220,8 +220,7 @@ export class EvictionManager {
   }
 
   async #whatToMeasure({ signal }: Threshold): Promise<MeasureWhat> {
-    if (signal !== "memory.available" && signal !== "pid.available")
-      return { type: "disks", pauseMs: 1, countsWrites: true };
+    if (!isMemorySignal(signal) && signal !== "pid.available") return { type: "disks", pauseMs: 1, countsWrites: true };
     const used = await this.#options.runtime.usage();
     return { type: "memoryAndProcesses", running: new Map(used.flatMap(({ containers }) => [...containers])) };
   }

@@ -10,6 +10,7 @@ import { EvictionManager } from "./eviction-manager.ts";
 import { ImageCollector } from "./image-collector.ts";
 import { createMeasurePod } from "./measure-pod.ts";
 import { StorageWatch } from "./storage-watch.ts";
+import { withAllocatableMemory } from "./thresholds.ts";
 
 export interface EvictionPart extends Disposable {
   /** Starts monitoring node pressure. Resolves once the node's conditions are known. */
@@ -22,7 +23,7 @@ export interface EvictionPart extends Disposable {
 }
 
 export interface EvictionPartOptions {
-  readonly node: Pick<NodePart, "follow" | "refresh">;
+  readonly node: Pick<NodePart, "enforcer" | "follow" | "refresh">;
   readonly pods: Pick<PodsPart, "workers" | "runtimeCache">;
   readonly volumes: VolumeManager;
   readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection" | "sharedImages">;
@@ -49,12 +50,12 @@ export function createEvictionPart(
   for (const { signal } of policy.thresholds) metrics.countEvictions(signal, 0);
   const eviction = new EvictionManager({
     world,
-    runtime,
+    runtime: { nodeStats: () => node.enforcer.nodeStats(), usage: () => runtime.usage() },
     events,
     directory,
     measurePod,
     pods: evictable,
-    policy,
+    policy: { ...policy, thresholds: withAllocatableMemory(policy.thresholds) },
     reclaimPods: () => workers.reclaimDisk(),
     reclaimImages: () => imageCollector.removeUnused(),
     onConditionsChanged: node.refresh,

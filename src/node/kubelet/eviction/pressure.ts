@@ -8,7 +8,7 @@
  * ```
  */
 import type { EvictionSignal, NodeStats, Supply } from "#node/runtime/index.ts";
-import { amountOf, type Threshold } from "./thresholds.ts";
+import { amountOf, isMemorySignal, type Threshold } from "./thresholds.ts";
 
 export type PressureCondition = "MemoryPressure" | "DiskPressure" | "PIDPressure";
 
@@ -76,9 +76,9 @@ export function deficitOf(
 
 /** Memory comes first, because the OOM killer is about to act. Hard thresholds come before soft ones. */
 const urgency = ({ signal, gracePeriodMs }: Threshold): number =>
-  (signal === "memory.available" ? 2 : 0) + (gracePeriodMs === 0 ? 1 : 0);
+  (isMemorySignal(signal) ? 2 : 0) + (gracePeriodMs === 0 ? 1 : 0);
 
 export function conditionOf(signal: EvictionSignal): PressureCondition {
-  if (signal === "memory.available") return "MemoryPressure";
+  if (isMemorySignal(signal)) return "MemoryPressure";
   return signal === "pid.available" ? "PIDPressure" : "DiskPressure";
 }

@@ -77,6 +77,17 @@ export function thresholdsOf({
   return [...[...hard].map(([signal, value]) => withReclaim({ signal, value, gracePeriodMs: 0 })), ...softThresholds];
 }
 
+/** The hard memory threshold also applies to the memory that the reservations leave for pods. */
+export const withAllocatableMemory = (thresholds: readonly Threshold[]): readonly Threshold[] =>
+  thresholds.flatMap((each) =>
+    each.signal === "memory.available" && each.gracePeriodMs === 0
+      ? [each, { ...each, signal: "allocatableMemory.available" }]
+      : [each],
+  );
+
+export const isMemorySignal = (signal: EvictionSignal): boolean =>
+  signal === "memory.available" || signal === "allocatableMemory.available";
+
 /** Parses strings such as `memory.available<100Mi` or `nodefs.available<10%`. `0%` and `100%` disable a threshold. */
 export function parseThresholds(texts: readonly string[]): ReadonlyMap<EvictionSignal, ThresholdValue> {
   const values = parsePairs(texts, "<", "memory.available<100Mi", parseValue);

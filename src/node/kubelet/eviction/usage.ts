@@ -2,6 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "#node/runtime/index.ts";
 import { podRequests } from "../pod/pod-spec.ts";
+import { isMemorySignal } from "./thresholds.ts";
 
 /** Usage summed over all instances of a container. `logs` includes termination messages. */
 export interface ContainerUse extends ContainerDiskSpace {
@@ -32,14 +33,14 @@ export interface Shortage {
 
 /** Returns the name that upstream's messages use. */
 export function resourceOf(signal: EvictionSignal): "memory" | "ephemeral-storage" | "inodes" | "pids" {
-  if (signal === "memory.available") return "memory";
+  if (isMemorySignal(signal)) return "memory";
   if (signal === "pid.available") return "pids";
   return signal.endsWith("inodesFree") ? "inodes" : "ephemeral-storage";
 }
 
 export function usageOf({ containers, volumes, shared }: PodUsage, { signal, hasDedicatedImageFs }: Shortage): number {
   const sum = (amounts: readonly number[]) => amounts.reduce((total, each) => total + each, 0);
-  if (signal === "memory.available") return sum(containers.map(({ memoryBytes }) => memoryBytes));
+  if (isMemorySignal(signal)) return sum(containers.map(({ memoryBytes }) => memoryBytes));
   if (signal === "pid.available") return sum(containers.map(({ processes }) => processes));
   const unit = signal.endsWith("inodesFree") ? "inodes" : "bytes";
   const layers = sum(containers.map(({ layer }) => layer[unit]));

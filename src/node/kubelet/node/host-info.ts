@@ -10,6 +10,7 @@ export interface HostInfo {
   readonly capacity: Readonly<Record<string, string>>;
   readonly runtimeVersion: RuntimeVersion;
   readonly podPidsLimit: number;
+  readonly pidCapacity: number;
 }
 
 const defaultMaxPods = 110;
@@ -24,8 +25,9 @@ export async function readHostInfo(
   const capacity = settings.capacity ?? capacityOf(machine, settings.maxPods ?? defaultMaxPods);
   await host.makeDirectory(directory, 0o700);
   const { supplies } = await runtime.nodeStats(directory);
-  const podPidsLimit = settings.podPidsLimit ?? Math.floor((supplies["pid.available"]?.capacity ?? 0) / 2);
-  return { machine, capacity, podPidsLimit, runtimeVersion: await runtime.version() };
+  const pidCapacity = supplies["pid.available"]?.capacity ?? 0;
+  const podPidsLimit = settings.podPidsLimit ?? Math.floor(pidCapacity / 2);
+  return { machine, capacity, podPidsLimit, pidCapacity, runtimeVersion: await runtime.version() };
 }
 
 const capacityOf = (

@@ -5,7 +5,8 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "../base.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
-import { allocatableOf } from "../eviction/allocatable.ts";
+import { AllocatableEnforcer } from "../eviction/allocatable-enforcer.ts";
+import { allocatableOf, allPodsLimitsOf } from "../eviction/allocatable.ts";
 import { defaultEviction } from "../eviction/defaults.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import type { KubeletOptions } from "../options.ts";
@@ -18,6 +19,7 @@ export interface NodePart extends Disposable {
   /** The Node as last read or written. Undefined before registration. */
   readonly object: Node | undefined;
   readonly problem: ComponentProblem | undefined;
+  readonly enforcer: AllocatableEnforcer;
   /** Used by the downward API and by admission. */
   readonly facts: Omit<DownwardFacts, "podIps">;
   /** The node's current state, read from the sources registered with `follow`. */
@@ -52,6 +54,8 @@ type NodeSettings = Pick<
   | "allocatable"
   | "cni"
   | "eviction"
+  | "systemReserved"
+  | "kubeReserved"
   | "labels"
   | "taints"
   | "version"
@@ -66,14 +70,13 @@ const defaultLeasePeriodMs = 1000;
 const defaultLeaseDurationSeconds = 40;
 const statusPeriodMs = 5 * 60_000;
 
-export function createNodePart(
-  { world, client, runtime, nodeName }: KubeletBase,
-  hostInfo: HostInfo,
-  settings: NodeSettings,
-): NodePart {
+export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: NodeSettings): NodePart {
+  const { world, client, runtime, nodeName } = base;
   const { addresses } = settings;
   const { thresholds } = settings.eviction ?? defaultEviction;
-  const allocatable = settings.allocatable ?? withoutHugePages(allocatableOf(hostInfo.capacity, thresholds));
+  const allocatable = settings.allocatable ?? withoutHugePages(allocatableOf(hostInfo.capacity, thresholds, settings));
+  const limits = allPodsLimitsOf({ ...hostInfo.capacity, pid: String(hostInfo.pidCapacity) }, settings);
+  const enforcer = new AllocatableEnforcer(base, limits);
   const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
   const state: NodeState = {
     pressure: () => new Set(),
@@ -119,6 +122,7 @@ export function createNodePart(
   const stack = new DisposableStack();
   stack.defer(() => informer.stop());
   stack.defer(() => agent.stop());
+  stack.defer(() => enforcer.stop());
 
   return {
     get object() {
@@ -129,6 +133,7 @@ export function createNodePart(
     },
     facts: { nodeName, hostIps, allocatable },
     state,
+    enforcer,
     follow: (sources) => void Object.assign(state, sources),
     refresh: () => void agent.refresh(),
     register(listener) {

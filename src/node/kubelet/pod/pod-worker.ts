@@ -68,7 +68,7 @@ import { versionOf } from "./status-writer.ts";
 export interface PodWorkerParts {
   readonly base: KubeletBase;
   readonly hostInfo: Pick<HostInfo, "runtimeVersion" | "podPidsLimit">;
-  readonly node: Pick<NodePart, "facts" | "object" | "state">;
+  readonly node: Pick<NodePart, "enforcer" | "facts" | "object" | "state">;
   readonly volumes: VolumesPart;
   readonly containers: ContainersPart;
   readonly runtimeCache: RuntimeCache;
@@ -637,6 +637,7 @@ export class PodWorker {
       // Stop the previous sandbox to release its address and ports, but keep the sandbox for its logs.
       if (sandboxes[0]) await runtime.stopSandbox(sandboxes[0].id);
       await this.#parts.fences.extend(pod, await runtime.runSandbox({ ...config, runtimeHandler, preferredIp }));
+      await this.#parts.node.enforcer.apply();
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();
     } catch (error) {

@@ -45,7 +45,7 @@ export interface PodsPart extends Disposable {
 
 export interface PodsPartOptions {
   readonly hostInfo: HostInfo;
-  readonly node: Pick<NodePart, "object" | "facts" | "state" | "refresh">;
+  readonly node: Pick<NodePart, "enforcer" | "object" | "facts" | "state" | "refresh">;
   readonly volumes: VolumesPart;
   readonly containers: ContainersPart;
   /** The pods that are bound to this node. */

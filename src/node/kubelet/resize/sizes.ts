@@ -94,10 +94,13 @@ const sharesMin = 2;
 const sharesMax = 262_144;
 const quotaUsMin = 1000;
 
+export const cpuSharesOf = (milliCpu: number): number =>
+  Math.min(sharesMax, Math.max(sharesMin, Math.floor((milliCpu * 1024) / 1000)));
+
 function cgroupOf(of: { milliCpuRequest: number; milliCpuLimit: number; memoryLimitBytes: number }): CgroupResources {
   const quotaUs = Math.max(quotaUsMin, Math.floor((of.milliCpuLimit * cpuPeriodUs) / 1000));
   return {
-    cpuShares: Math.min(sharesMax, Math.max(sharesMin, Math.floor((of.milliCpuRequest * 1024) / 1000))),
+    cpuShares: cpuSharesOf(of.milliCpuRequest),
     cpuQuotaUs: of.milliCpuLimit === 0 ? 0 : quotaUs,
     cpuPeriodUs,
     memoryLimitBytes: of.memoryLimitBytes,

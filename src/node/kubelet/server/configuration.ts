@@ -1,6 +1,7 @@
 /** `/configz`: this kubelet's settings, in the form of upstream's KubeletConfiguration. */
+import type { Reservations } from "../eviction/reserved.ts";
 
-export interface Settings {
+export interface Settings extends Reservations {
   readonly port: number;
   readonly clusterDns: readonly string[];
   readonly clusterDomain: string;
@@ -26,6 +27,8 @@ export function configurationOf(options: Settings): object {
     maxPods,
     podPidsLimit,
     seccompDefault,
+    systemReserved: options.systemReserved,
+    kubeReserved: options.kubeReserved,
     staticPodPath: options.manifestDirectory,
     nodeLeaseDurationSeconds: leaseDurationSeconds,
     cgroupDriver: "cgroupfs",

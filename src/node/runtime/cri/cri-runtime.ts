@@ -16,6 +16,7 @@ import {
   serveOwnPlugin,
 } from "#node/network/io.ts";
 import { attachRequestOf } from "../attach-request.ts";
+import { allPodsCgroupAt } from "../all-pods-cgroup.ts";
 import { readNodeStats } from "../node-stats.ts";
 import { canLimitSwap, type CgroupLayout, detectCgroups, updatePodCgroup } from "../embedded/cgroup.ts";
 import { logFilesOf, measureLog, shiftLogFiles } from "../logs/log-files.ts";
@@ -425,6 +426,10 @@ class CriRuntime implements Runtime {
       ready.map(({ status }) => status.id),
       running.map(({ status, pid }) => ({ ...status, pid })),
     );
+  }
+
+  get allPodsCgroup() {
+    return allPodsCgroupAt(this.#cgroups, this.#daemon.cgroupDriver === "systemd" ? "kubepods.slice" : "kubepods");
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {

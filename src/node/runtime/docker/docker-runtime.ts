@@ -13,6 +13,7 @@ import type { PodNetwork } from "#node/network/index.ts";
 import { attachRequestOf, type NetworkConfig } from "../attach-request.ts";
 import { type CgroupLayout, createCgroup, detectCgroups, removeCgroup, updatePodCgroup } from "../embedded/cgroup.ts";
 import { requireOrdinaryHandler } from "../runtime-handler.ts";
+import { allPodsCgroupAt } from "../all-pods-cgroup.ts";
 import { readNodeStats } from "../node-stats.ts";
 import {
   type ByteStream,
@@ -263,6 +264,10 @@ class DockerRuntime implements Runtime {
     await ignoring([404, 409], (await this.#container(id)).remove({ force: true, v: true }));
     this.#containers.forget(id);
     if (record && !isSandbox(record)) await unpinMounts(this.#mountsOf(containerStatusOf(record)));
+  }
+
+  get allPodsCgroup() {
+    return allPodsCgroupAt(this.#cgroups, "kubepods");
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {

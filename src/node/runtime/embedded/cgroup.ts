@@ -136,7 +136,7 @@ export function updateSettings(version: 1 | 2, resources: CgroupResources): read
   ];
 }
 
-function writeSettings(layout: CgroupLayout, path: string, settings: readonly CgroupSetting[]): void {
+export function writeSettings(layout: CgroupLayout, path: string, settings: readonly CgroupSetting[]): void {
   for (const { controller, file, value, optional } of settings) {
     const mountPoint = layout.mounts[layout.version === 1 ? controller : "unified"];
     if (mountPoint === undefined) continue;
@@ -341,7 +341,7 @@ function removeDirectory(directory: string): boolean {
   }
 }
 
-function readIfExists(path: string): string {
+export function readIfExists(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {

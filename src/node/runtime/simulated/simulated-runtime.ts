@@ -51,7 +51,7 @@ export interface SimulatedRuntime extends Runtime {
 }
 
 const gibibyte = 2 ** 30;
-const capacities: Readonly<Record<EvictionSignal, number>> = {
+const capacities: Readonly<Partial<Record<EvictionSignal, number>>> = {
   "memory.available": 8 * gibibyte,
   "nodefs.available": 100 * gibibyte,
   "nodefs.inodesFree": 1_000_000,

@@ -15,6 +15,7 @@ import { architecture, measureDiskUsage, removeTree, removeTreeSync } from "#lib
 import type { PodNetwork } from "#node/network/index.ts";
 import { AppArmorProfiles } from "../../apparmor.ts";
 import { attachRequestOf } from "../../attach-request.ts";
+import { allPodsCgroupAt } from "../../all-pods-cgroup.ts";
 import { readNodeStats } from "../../node-stats.ts";
 import { logFilesOf, measureLog } from "../../logs/log-files.ts";
 import { readRecord } from "../../read-record.ts";
@@ -407,6 +408,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   async listContainers(): Promise<readonly ContainerStatus[]> {
     return [...this.#sandboxes.values()].flatMap((sandbox) => [...sandbox.containers.values()].map(containerStatus));
+  }
+
+  get allPodsCgroup() {
+    return allPodsCgroupAt(this.#host?.cgroups, join(this.#options.cgroupRoot ?? "", "kubepods"));
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {
