@@ -4,6 +4,7 @@ import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { connect } from "node:net";
 import { joinHostPort, lookupTable } from "#lib/base/index.ts";
+import { message as messageType, string } from "#lib/grpc/index.ts";
 import { type HttpProbeRequest, type HttpProbeResponse, NotTlsError } from "../host.ts";
 
 const bodyBytesMax = 10 * 1024;
@@ -113,10 +114,7 @@ function dialError(target: string, error: NodeJS.ErrnoException): string {
   return text ? `dial tcp ${target}: ${text}` : error.message;
 }
 
-/**
- * Makes a unary gRPC call without TLS. The messages are encoded by hand: the request is one string, the response one
- * enum.
- */
+/** Makes a unary gRPC call without TLS. */
 export function checkGrpc({
   host,
   port,
@@ -167,10 +165,11 @@ export function checkGrpc({
   });
 }
 
-/** Encodes HealthCheckRequest { string service = 1; } after the five bytes of a gRPC message header. */
+const HealthCheckRequest = messageType({ service: string(1) });
+
+/** Encodes the request after the five bytes of a gRPC message header. */
 function encodeHealthRequest(service: string): Uint8Array {
-  const name = new TextEncoder().encode(service);
-  const body = name.length === 0 ? new Uint8Array() : Uint8Array.of(0x0a, name.length, ...name);
+  const body = HealthCheckRequest.encode({ service });
   const message = new Uint8Array(5 + body.length);
   new DataView(message.buffer).setUint32(1, body.length);
   message.set(body, 5);

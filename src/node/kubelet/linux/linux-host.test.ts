@@ -369,6 +369,8 @@ describe("probes over the network", () => {
         [0, 0, 0, 0, 0],
         [0, 0, 0, 0, 5, 10, 3, 119, 101, 98],
       ]);
+      await check("x".repeat(200));
+      expect([...bodies[2]!.subarray(5, 8)]).toEqual([10, 200, 1]);
       await expect(check("unknown")).rejects.toThrow("service unknown");
     } finally {
       server.close();
