@@ -62,6 +62,8 @@ export async function expandOnNode({
     const isWithdrawn = storageBytes(claim.spec!.resources?.requests) < storageBytes(claim.status?.allocatedResources);
     await expand(volume, { isWithdrawn });
   } catch (error) {
+    // The claim's expansion is complete, so this driver needs no step on the node.
+    if (!isFirst && error instanceof InfeasibleError) return storageBytes(volume.spec!.capacity);
     // Every claim update triggers another attempt, so write only the first failure, even if the message changes.
     const isInfeasible = error instanceof InfeasibleError;
     if (!isInfeasible && claim.status?.conditions?.some(({ type }) => type === "NodeResizeError")) throw error;

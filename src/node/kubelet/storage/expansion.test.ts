@@ -1,0 +1,13 @@
+import { expect, test } from "bun:test";
+import { type Expansion, expandOnNode } from "./expansion.ts";
+import { InfeasibleError } from "./volume-plugin.ts";
+
+test("a shared volume that has already grown needs no driver support on the node", async () => {
+  const capacity = { storage: "2" };
+  const claim = { metadata: { name: "claim" }, spec: { accessModes: ["ReadWriteMany"] }, status: { capacity } };
+  const client = {
+    get: async (_: unknown, { name }: { name: string }) => (name === "claim" ? claim : { spec: { capacity } }),
+  };
+  const expand = () => Promise.reject(new InfeasibleError("not supported"));
+  expect(await expandOnNode({ client, claim, expand, knownBytes: 1 } as unknown as Expansion)).toBe(2);
+});
