@@ -34,3 +34,14 @@ test("an emptyDir in memory is as large as the allocatable memory by default", a
   await t.until("p", isReady);
   expect(mount.mock.calls[0]![1]).toEqual({ sizeBytes: 2 ** 30 });
 });
+
+test("the volumes of a pod that finished while the kubelet was down are removed", async () => {
+  await using t = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 1000 }) } });
+  await t.createPod("p", { restartPolicy: "Never", volumes: [{ name: "info", downwardAPI: {} }] });
+  await t.until("p", isReady);
+  await t.kubelet.stop();
+  await t.world.advance(1000);
+  expect(t.host.volumes.size).toBe(1);
+  await t.restart();
+  await t.until("p", () => t.host.volumes.size === 0, { seconds: 5 });
+});

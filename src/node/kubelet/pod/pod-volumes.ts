@@ -39,11 +39,11 @@ export class PodVolumes {
 
   constructor(options: PodVolumesOptions, pod: Pod) {
     this.#options = options;
-    // A restarted kubelet does not know what drivers have prepared or mounted. Starting in the state `failed` makes the
+    // A restarted kubelet does not know what has been prepared or mounted. Starting in the state `failed` makes the
     // kubelet either repeat the setup, which is harmless, or tear the volumes down.
     const hasDevices = hasResourceClaims(pod) || options.devices.allocations.of(pod.metadata.uid!).length > 0;
     const hasDrivers = hasDevices || (pod.spec?.volumes?.some(isPluginVolume) ?? false);
-    this.#state = hasDrivers ? { type: "failed", retryAtMs: 0 } : { type: "unmounted" };
+    this.#state = hasDrivers || pod.status?.startTime ? { type: "failed", retryAtMs: 0 } : { type: "unmounted" };
   }
 
   get state(): VolumesState {
