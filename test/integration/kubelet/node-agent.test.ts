@@ -102,3 +102,17 @@ test("a node registers its new address although other clients write to the Node 
   const { body } = await api.call("GET", "/api/v1/nodes/n1");
   expect([conflictsLeft, body.status.addresses]).toEqual([0, [{ type: "InternalIP", address: "192.0.2.2" }]]);
 });
+
+test("a node whose registration is refused backs off", async () => {
+  const world = createFakeWorld();
+  let requests = 0;
+  async function transport(): Promise<Response> {
+    requests++;
+    return Response.json({ kind: "Status", status: "Failure", reason: "Forbidden", code: 403 }, { status: 403 });
+  }
+  const agent = await createAgent(world, createClient({ transport, userAgent: "node-agent-test" }), "192.0.2.1");
+  void agent.start();
+  for (let second = 0; second < 600; second++) await world.advance(1000);
+  agent.stop();
+  expect(requests).toBeWithin(30, 200);
+});

@@ -3,7 +3,8 @@ import { isOffline } from "#api/client/index.ts";
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { Cancel } from "#lib/base/index.ts";
+import { type Cancel, exactBackoffMs } from "#lib/base/index.ts";
+import { isRefusal } from "../pod/status-writer.ts";
 import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts";
 import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";
@@ -14,7 +15,7 @@ export interface NodeAgentOptions
   readonly leaseDurationSeconds: number;
 }
 
-const retryMs = 1000;
+const backoff = { initialMs: 1000, maxMs: 10_000, factor: 1.1 };
 /**
  * Fraction of the lease duration. After a longer gap between heartbeats, the node controller may have marked the node
  * as Unknown, because the controller measures the gap with a different clock and from a different moment.
@@ -29,6 +30,7 @@ export class NodeAgent {
   #isStopped = false;
   #isRefreshing = false;
   #isRefreshWanted = false;
+  #refusals = 0;
 
   constructor(options: NodeAgentOptions) {
     this.#options = options;
@@ -56,7 +58,7 @@ export class NodeAgent {
         break;
       } catch (error) {
         this.#warn("failed to register the node, will retry", error);
-        await new Promise<void>((resolve) => this.#after("register", retryMs, resolve));
+        await new Promise<void>((resolve) => this.#after("register", this.#retryMs(error), resolve));
       }
     }
     this.#after("heartbeat", leasePeriodMs, () => void this.#sendHeartbeat());
@@ -72,14 +74,20 @@ export class NodeAgent {
       this.#isRefreshWanted = false;
       try {
         if (!(await this.#object.writeStatus())) this.#isRefreshWanted = true;
+        this.#refusals = 0;
       } catch (error) {
         if (isReason(error, "NotFound")) await this.#object.register().catch(() => undefined);
         this.#warn("failed to update the node status", error);
-        this.#after("retry", retryMs, () => void this.refresh());
+        this.#after("retry", this.#retryMs(error), () => void this.refresh());
       }
     }
     this.#isRefreshing = false;
     this.#after("status", this.#options.statusPeriodMs, () => void this.refresh());
+  }
+
+  /** Only refusals back off, so that the node returns quickly after an outage. */
+  #retryMs(error: unknown): number {
+    return exactBackoffMs(backoff, isRefusal(error) ? this.#refusals++ : 0);
   }
 
   /**
@@ -110,7 +118,7 @@ export class NodeAgent {
       }
     } catch (error) {
       this.#warn("failed to renew the node lease", error);
-      delayMs = Math.min(delayMs, retryMs);
+      delayMs = Math.min(delayMs, backoff.initialMs);
     }
     this.#after("heartbeat", delayMs, () => void this.#sendHeartbeat());
   }

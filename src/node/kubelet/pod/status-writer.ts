@@ -178,7 +178,7 @@ export function createStatusWriter(options: {
 }
 
 /** A failing webhook causes a 500. Other codes mean that the servers are busy or down, which is reported separately. */
-const isRefusal = (error: unknown): error is ApiError =>
+export const isRefusal = (error: unknown): error is ApiError =>
   error instanceof ApiError && [400, 403, 422, 500].includes(error.code);
 
 /**
