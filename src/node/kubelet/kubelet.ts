@@ -1,6 +1,8 @@
 /**
  * The kubelet runs the pods that are bound to this node, and reports their status to the API server. This file wires
  * its parts together. The per-pod decisions are in `pod/plan.ts`.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet
  */
 import { createEventRecorder, createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";

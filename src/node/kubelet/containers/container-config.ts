@@ -1,4 +1,9 @@
-/** Translates pod and container specs into the runtime's sandbox and container configuration. */
+/**
+ * Translates pod and container specs into the runtime's sandbox and container configuration.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
+ * @see k8s.io/kubernetes/pkg/kubelet/qos
+ */
 import {
   aggregateRequests,
   containerOptionsOf,

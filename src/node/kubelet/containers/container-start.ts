@@ -1,5 +1,7 @@
 /**
  * Starts one container: pulls the image, builds the configuration, creates and starts it, and runs its postStart hook.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
 import { containerOptionsOf, imageInspected } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";

@@ -1,4 +1,8 @@
-/** Computes a pod's hostname, resolv.conf and /etc/hosts. */
+/**
+ * Computes a pod's hostname, resolv.conf and /etc/hosts.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/network/dns
+ */
 import { aliasesOf, dockerDnsAnnotation } from "#api/index.ts";
 import type { HostAlias, Pod } from "#api/types/core.v1.ts";
 import type { DnsConfig, SandboxConfig } from "#node/runtime/index.ts";

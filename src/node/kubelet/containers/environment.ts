@@ -1,4 +1,8 @@
-/** Builds a container's environment. `env` overrides `envFrom`, which overrides the Service variables. */
+/**
+ * Builds a container's environment. `env` overrides `envFrom`, which overrides the Service variables.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet
+ */
 import type { ConfigMap, Container, EnvFromSource, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "./downward-api.ts";

@@ -1,4 +1,8 @@
-/** Ensures that a container's image is present according to its pull policy, with backoff and Events. */
+/**
+ * Ensures that a container's image is present according to its pull policy, with backoff and Events.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/images
+ */
 import { mayUseLoopback } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";

@@ -1,4 +1,8 @@
-/** Finds the registry credentials for an image in a pod's pull secrets. */
+/**
+ * Finds the registry credentials for an image in a pod's pull secrets.
+ *
+ * @see k8s.io/kubernetes/pkg/credentialprovider
+ */
 import type { Secret } from "#api/types/core.v1.ts";
 import type { RegistryAuth } from "#node/runtime/index.ts";
 import { decodeText } from "./environment.ts";

@@ -1,4 +1,8 @@
-/** Keeps pods out of the reserved resources, by limiting the cgroup that contains all pods. */
+/**
+ * Keeps pods out of the reserved resources, by limiting the cgroup that contains all pods.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm
+ */
 import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
 import { type Cancel, repeat } from "#lib/base/index.ts";
 import type { AllPodsLimits, NodeStats } from "#node/runtime/index.ts";

@@ -1,4 +1,8 @@
-/** Computes a node's allocatable resources, and the limits that enforce its reservations. */
+/**
+ * Computes a node's allocatable resources, and the limits that enforce its reservations.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm
+ */
 import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { AllPodsLimits } from "#node/runtime/index.ts";
 import { milli, units } from "../pod/pod-spec.ts";

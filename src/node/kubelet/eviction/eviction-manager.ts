@@ -1,6 +1,8 @@
 /**
  * Keeps the node from running out of memory, disk space, inodes and PIDs. When `pressure.ts` reports a threshold as
  * due, the manager first reclaims unused resources, and then evicts one pod at a time in the order of `ranking.ts`.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/eviction
  */
 import { dirname } from "node:path/posix";
 import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";

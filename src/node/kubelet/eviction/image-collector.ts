@@ -1,4 +1,8 @@
-/** Image garbage collection: removes unused images when their disk fills up. `unused-images.ts` selects them. */
+/**
+ * Image garbage collection: removes unused images when their disk fills up. `unused-images.ts` selects them.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/images
+ */
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ImageStatus, Runtime } from "#node/runtime/index.ts";

@@ -1,4 +1,8 @@
-/** Checks ephemeral storage limits. The file system does not enforce them, so a pod that exceeds one is evicted. */
+/**
+ * Checks ephemeral storage limits. The file system does not enforce them, so a pod that exceeds one is evicted.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/eviction
+ */
 import { canonicalQuantity, formatQuantity, isEmptyDirOnDisk, quantityFromValue } from "#api/index.ts";
 import { podAmounts } from "#api/quota/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

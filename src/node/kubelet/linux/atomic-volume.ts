@@ -7,6 +7,8 @@
  * volume/key    -> ..data/key
  * volume/other/                       another volume's mount point, which must not be removed
  * ```
+ *
+ * @see k8s.io/kubernetes/pkg/volume/util
  */
 import {
   chmod,

@@ -1,4 +1,8 @@
-/** Kubelet admission: checks that a pod fits on this node, and that the node supports the pod's features. */
+/**
+ * Kubelet admission: checks that a pod fits on this node, and that the node supports the pod's features.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/lifecycle
+ */
 import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "#api/index.ts";
 import type { ContainerPort, Node, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";

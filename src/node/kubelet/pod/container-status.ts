@@ -1,4 +1,8 @@
-/** Computes a container's API status from the same `PodView` that `plan.ts` uses. */
+/**
+ * Computes a container's API status from the same `PodView` that `plan.ts` uses.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet
+ */
 import { formatTime } from "#api/index.ts";
 import type {
   Container,

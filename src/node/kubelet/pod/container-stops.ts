@@ -1,6 +1,8 @@
 /**
  * Stops the containers of one pod: preStop hook, SIGTERM, then SIGKILL at the deadline. The runtime sends both signals.
  * This class tracks the deadlines, because a later stop request may have an earlier deadline.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
 import { gracePeriodOverrideOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

@@ -18,6 +18,8 @@
  * 4. A plan without actions or a wake-up time means that there is nothing to do until something changes.
  *
  * The planner is level-triggered: it depends on state, not on events, so it can run any number of times.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
 import { shutdownReason } from "#api/kubun/index.ts";
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";

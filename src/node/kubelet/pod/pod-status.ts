@@ -1,4 +1,8 @@
-/** Computes a PodStatus from the same `PodView` that `plan.ts` uses. */
+/**
+ * Computes a PodStatus from the same `PodView` that `plan.ts` uses.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/status
+ */
 import {
   findCondition,
   formatAmounts,

@@ -10,6 +10,8 @@
  *   │                       ▲
  *   └───────────────────────┘ the object is force-deleted
  * ```
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet
  */
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import { findCondition, parseTime } from "#api/index.ts";

@@ -1,4 +1,8 @@
-/** Manages this node's pod workers: admits pods, allocates their resources, and cleans up orphaned pods. */
+/**
+ * Manages this node's pod workers: admits pods, allocates their resources, and cleans up orphaned pods.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet
+ */
 import { resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";

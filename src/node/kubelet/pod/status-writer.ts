@@ -2,6 +2,8 @@
  * Writes pod statuses to the API: one write per pod at a time, always with the newest status. The writer re-reads the
  * pod after a conflict. A status that only reports container creation is delayed briefly, in case a newer status
  * replaces it.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/status
  */
 import { type Client, isOffline, resourceReferences } from "#api/client/index.ts";
 import { ApiError, isReason, keyOf, mayRestartIn, semanticallyEqual } from "#api/index.ts";

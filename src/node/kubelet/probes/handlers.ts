@@ -1,5 +1,8 @@
 /**
  * The handlers of probes and lifecycle hooks: exec, httpGet, tcpSocket, grpc and sleep.
+ *
+ * @see k8s.io/kubernetes/pkg/probe
+ * @see k8s.io/kubernetes/pkg/kubelet/lifecycle
  */
 import { kubernetesRelease } from "#api/index.ts";
 import type {

@@ -1,4 +1,8 @@
-/** Runs the probes of running containers. Each probe has one timer; nothing polls. */
+/**
+ * Runs the probes of running containers. Each probe has one timer; nothing polls.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/prober
+ */
 import type { Pod, Container, Probe } from "#api/types/core.v1.ts";
 import type { Cancel } from "#lib/base/index.ts";
 import type { ProbeResult } from "../pod/plan.ts";

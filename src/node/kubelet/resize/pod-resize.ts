@@ -3,6 +3,8 @@
  *
  * Sandboxes and containers record their initial size in an annotation. Only a resized pod also gets a file with the
  * later changes. A restarted kubelet reads both.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/allocation
  */
 import * as v from "valibot";
 import { semanticallyEqual } from "#api/index.ts";

@@ -3,6 +3,8 @@
  *
  * A pod has three sets of sizes (KEP-1287): the desired sizes in its spec, the sizes that the kubelet has allocated
  * because the node has capacity, and the sizes that are applied to the cgroups.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm
  */
 import { hasPodLevelResources, podAmounts, semanticallyEqual } from "#api/index.ts";
 import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";

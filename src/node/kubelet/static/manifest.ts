@@ -1,4 +1,8 @@
-/** Converts a manifest file to a static pod, and a static pod to its mirror pod. */
+/**
+ * Converts a manifest file to a static pod, and a static pod to its mirror pod.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/config
+ */
 import {
   canonicalJson,
   decodeBody,

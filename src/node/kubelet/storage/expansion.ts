@@ -5,6 +5,8 @@
  * NodeResizePending ──► NodeResizeInProgress ──► new capacity
  *                                └──► NodeResizeInfeasible, until the user changes the request
  * ```
+ *
+ * @see k8s.io/kubernetes/pkg/volume/util/operationexecutor
  */
 import { formatTime, semanticallyEqual, setCondition, storageBytes } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";

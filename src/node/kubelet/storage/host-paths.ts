@@ -1,4 +1,9 @@
-/** `hostPath` and `local` PersistentVolumes: directories and devices that an administrator has prepared. */
+/**
+ * `hostPath` and `local` PersistentVolumes: directories and devices that an administrator has prepared.
+ *
+ * @see k8s.io/kubernetes/pkg/volume/hostpath
+ * @see k8s.io/kubernetes/pkg/volume/local
+ */
 import { normalizeHostPath } from "#api/index.ts";
 import { isWithin, KeyedLock } from "#lib/base/index.ts";
 import type { PathGuard } from "./identity/path-guard.ts";

@@ -1,4 +1,8 @@
-/** Sets up the pod volumes that plugins provide: claims, and inline CSI and NFS volumes. */
+/**
+ * Sets up the pod volumes that plugins provide: claims, and inline CSI and NFS volumes.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/volumemanager
+ */
 import {
   isBoundTo,
   isControlledBy,

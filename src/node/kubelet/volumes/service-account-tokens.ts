@@ -1,4 +1,8 @@
-/** Service account tokens for the projected volumes of pods, renewed before they expire. */
+/**
+ * Service account tokens for the projected volumes of pods, renewed before they expire.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/token
+ */
 import { parseTime, tokenKeyIdOf } from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { TokenRequest, TokenRequestStatus } from "#api/types/authentication.v1.ts";

@@ -1,4 +1,11 @@
-/** Computes the files of configMap, secret, downwardAPI and projected volumes. */
+/**
+ * Computes the files of configMap, secret, downwardAPI and projected volumes.
+ *
+ * @see k8s.io/kubernetes/pkg/volume/configmap
+ * @see k8s.io/kubernetes/pkg/volume/secret
+ * @see k8s.io/kubernetes/pkg/volume/downwardapi
+ * @see k8s.io/kubernetes/pkg/volume/projected
+ */
 import type {
   ConfigMap,
   DownwardAPIVolumeFile,

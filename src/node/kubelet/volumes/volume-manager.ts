@@ -1,4 +1,9 @@
-/** Manages pod volumes: sets them up before containers start, keeps them current, and removes them with the pod. */
+/**
+ * Manages pod volumes: sets them up before containers start, keeps them current, and removes them with the pod.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/volumemanager
+ * @see k8s.io/kubernetes/pkg/volume/emptydir
+ */
 import { basename, dirname } from "node:path/posix";
 import type { Client } from "#api/client/index.ts";
 import { hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts";

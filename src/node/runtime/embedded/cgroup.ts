@@ -3,6 +3,8 @@
  *
  * Each controller is used wherever it is mounted. `detectCgroups` reads the mounts once, and everything else follows
  * from the resulting layout.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm
  */
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";

@@ -1,4 +1,9 @@
-/** Prepares the files of a volume for a container. `KubeletHost` documents the exported functions. */
+/**
+ * Prepares the files of a volume for a container. `KubeletHost` documents the exported functions.
+ *
+ * @see k8s.io/kubernetes/pkg/volume
+ * @see k8s.io/kubernetes/pkg/volume/util/subpath
+ */
 import { constants } from "node:fs";
 import { chmod, chown, lstat, mkdir, open, readdir, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path/posix";

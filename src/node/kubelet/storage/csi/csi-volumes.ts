@@ -11,6 +11,8 @@
  *
  * As upstream, a terminating pod waits until its volume is unpublished, but does not wait for an unstage that fails.
  * The volume's record is then reassigned to `noPod`.
+ *
+ * @see k8s.io/kubernetes/pkg/volume/csi
  */
 import { dirname } from "node:path/posix";
 import { attachmentName, csiDigest, isReason, needsAttachment, storageBytes, uniqueVolumeName } from "#api/index.ts";
