@@ -79,7 +79,8 @@ function completionOf(job: Job, pods: readonly Pod[], count: Count): JobOutcome 
   if (rule >= 0 && isIndexed(job)) {
     return { type: "Complete", reason: "SuccessPolicy", message: `Matched rules at index ${rule}` };
   }
-  const active = pods.filter(isPodActive).length;
+  // Suspension stops the remaining pods.
+  const active = job.spec?.suspend ? 0 : pods.filter(isPodActive).length;
   // Without `completions`, one success means that the work is done. The remaining pods are allowed to finish.
   const isDone = completions === undefined ? count.succeeded > 0 && active === 0 : count.succeeded >= completions;
   if (!isDone || active > 0) return undefined;
