@@ -77,6 +77,8 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly returnsDeleted?: boolean;
   /** Whether metadata.generation is incremented when anything other than metadata and status changes. */
   readonly hasGeneration: boolean;
+  /** Whether a change to the annotations also increments the generation, because a controller acts on them. */
+  readonly generationCoversAnnotations?: boolean;
   /**
    * Returns the fields for selectors, in addition to metadata.name and metadata.namespace. Returns all fields even for
    * an empty object.

@@ -100,7 +100,7 @@ export function completeUpdate(
   strategy.prepare?.(definition, next, old, { nowMs, ...user });
   for (const text of dropGatedFields(definition, next, old)) warn(text);
   if (definition.hasGeneration && !strategy.keepsGeneration)
-    next.metadata.generation = nextGeneration(definition, next, old);
+    next.metadata.generation = nextGeneration(definition, next, old, strategy);
 }
 
 /** The second half of `prepareUpdate`. `errors` come from `strategy.validate`. */
@@ -142,10 +142,21 @@ interface WithStatus extends KubeObject {
 const hasStatus = (definition: ResourceDefinition): boolean =>
   definition.subresources.some((subresource) => subresource.name === "status");
 
-function nextGeneration(definition: ResourceDefinition, next: KubeObject, old: KubeObject): number {
+function nextGeneration(
+  definition: ResourceDefinition,
+  next: KubeObject,
+  old: KubeObject,
+  strategy: UpdateStrategy,
+): number {
   const { metadata: _m, status: nextStatus, ...nextSpec } = next as WithStatus;
   const { metadata: _o, status: oldStatus, ...oldSpec } = old as WithStatus;
   const generation = old.metadata.generation ?? 1;
+  if (
+    definition.generationCoversAnnotations &&
+    strategy !== statusStrategy &&
+    !equalJson(next.metadata.annotations ?? {}, old.metadata.annotations ?? {})
+  )
+    return generation + 1;
   // Without a status subresource, a custom resource's `status` is an ordinary field. Built-in kinds are compared as in
   // Go, where zero and absent are equal.
   const isSame = definition.custom

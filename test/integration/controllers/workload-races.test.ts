@@ -4,12 +4,13 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, newControllerRef } from "#api/index.ts";
 import { cronJobController } from "#control/controllers/cronjob/controller.ts";
 import { daemonSetController } from "#control/controllers/daemonset/controller.ts";
+import { deploymentController } from "#control/controllers/deployment/controller.ts";
 import { jobController } from "#control/controllers/job/controller.ts";
 import { replicaSetController } from "#control/controllers/replicaset/controller.ts";
 import { newDeployment, newNode, newPod } from "./cluster.ts";
 import { SharedApi, startMs, Stepper } from "./stepper.ts";
 
-const { controllerRevisions, cronJobs, daemonSets, jobs, nodes, pods, replicaSets } = resourceReferences;
+const { controllerRevisions, cronJobs, daemonSets, deployments, jobs, nodes, pods, replicaSets } = resourceReferences;
 const api = new SharedApi();
 const metadata = { name: "w" };
 const { selector, template } = newDeployment("w", 1).spec!;
@@ -78,4 +79,20 @@ test("a CronJob runs even if it cannot delete an old Job", async () => {
   await controller.world.advance(60_000);
   await controller.reconcile("default/w");
   expect(controller.writes).toEqual(["DELETE jobs/old", "POST jobs", "PUT cronjobs/w/status"]);
+});
+
+test("a Deployment's generation covers the user's annotations, but not its revision", async () => {
+  await api.add(deployments, newDeployment("w", 1));
+  await new Stepper(api, deploymentController).settle();
+  const annotated = await api.patch(deployments, "w", { metadata: { annotations: { a: "b" } } });
+  expect(annotated.metadata).toMatchObject({
+    generation: 2,
+    annotations: { "deployment.kubernetes.io/revision": "1" },
+  });
+});
+
+test("a Deployment with the longest possible name gets a ReplicaSet", async () => {
+  await api.add(deployments, { ...newDeployment("w", 1), metadata: { name: "w".repeat(253) } });
+  await new Stepper(api, deploymentController).settle();
+  expect(await api.names(replicaSets)).toHaveLength(1);
 });

@@ -47,7 +47,6 @@ test("controllers do not become owners of fields that a user applies", async () 
   const seen = await client.get(deployments, { name: "web", namespace: "default" });
   expect(seen.metadata.managedFields).toEqual([
     expect.objectContaining({ manager: "me", operation: "Apply" }),
-    expect.objectContaining({ manager: "test", operation: "Update" }),
     expect.objectContaining(status),
   ]);
   expect((await apply(2)).spec?.replicas).toBe(2);

@@ -20,7 +20,7 @@ import {
   orphansIndex,
   watchEnds,
 } from "../shared/pods.ts";
-import { writeStatus } from "../shared/writes.ts";
+import { unlessChanged, writeStatus } from "../shared/writes.ts";
 import { planDeployment, type DeploymentPlan } from "./plan.ts";
 import { ReplicaSetWriter } from "./replicaset-writer.ts";
 import { revisionAnnotation } from "./revisions.ts";
@@ -70,11 +70,12 @@ export const deploymentController = defineController({
       return [...claim.owned, ...changed.filter((each) => isControlledBy(each, deployment))];
     }
 
-    async function writeRevision(deployment: Deployment, { revision }: DeploymentPlan): Promise<Deployment> {
-      if (revision === undefined) return deployment;
-      const { name, namespace } = deployment.metadata;
-      const patch = { metadata: { annotations: { [revisionAnnotation]: revision } } };
-      return client.patch(deploymentResource, { name: name!, namespace }, patch, { type: "merge" });
+    /** Writes the revision annotation through the status subresource, which leaves the generation alone. */
+    function writeResult(deployment: Deployment, { revision, status }: DeploymentPlan): Promise<unknown> {
+      if (revision === undefined) return writeStatus(client, deploymentResource, deployment, status);
+      const annotations = { ...deployment.metadata.annotations, [revisionAnnotation]: revision };
+      const next = { ...deployment, metadata: { ...deployment.metadata, annotations }, status };
+      return unlessChanged(client.update(deploymentResource, next, { subresource: "status" }));
     }
 
     function keysForReplicaSet(replicaSet: ReplicaSet): string[] {
@@ -114,7 +115,7 @@ export const deploymentController = defineController({
         if (plan.create && !(await writer.create(key, deployment, plan.create))) return;
         for (const update of plan.update) await writer.update(key, deployment, update);
         for (const each of plan.remove) await writer.remove(each);
-        await writeStatus(client, deploymentResource, await writeRevision(deployment, plan), plan.status);
+        await writeResult(deployment, plan);
         return { requeueAfterMs: plan.requeueAfterMs };
       },
     };

@@ -36,6 +36,7 @@ export const deployments = defineResource<Deployment>({
   roles: { read: "view", write: "edit" },
   subresources: [scaleSubresource, statusSubresource("Deployment")],
   hasGeneration: true,
+  generationCoversAnnotations: true,
   defaults,
   ...separateStatus,
   prepareForCreate: initialStatus({}),
