@@ -61,8 +61,11 @@ function withTurns(world: World): World {
   return { ...world, clock: { ...clock, after } };
 }
 
-export async function startServer(overrides: Partial<ApiServerOptions> = {}): Promise<TestServer> {
-  const world = withTurns(overrides.world ?? createSystemWorld({ level: "error" }));
+export const startServer = (overrides: Partial<ApiServerOptions> = {}): Promise<TestServer> =>
+  startServerIn(withTurns(overrides.world ?? createSystemWorld({ level: "error" })), overrides);
+
+/** Uses only the timers of `world`, so a fake clock must keep running while a request is served. */
+export async function startServerIn(world: World, overrides: Partial<ApiServerOptions>): Promise<TestServer> {
   const storage = (overrides.storage as MemoryStorage | undefined) ?? createMemoryStorage(world);
   const options: ApiServerOptions = {
     storage,
