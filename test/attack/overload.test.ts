@@ -271,7 +271,7 @@ const queries: readonly Attack[] = [
     "deletes with a grace period of ages",
     "editor",
     remove(`${core}/pods/p?gracePeriodSeconds=1e300`),
-    [400, "must be a non-negative integer"],
+    [400, "must be an integer"],
     { control: remove(`${core}/pods/p?gracePeriodSeconds=1`) },
   ],
   [
