@@ -4,7 +4,6 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ignoredDifferences } from "./ignored.ts";
 import { type Kubun, startKubun } from "./kubun.ts";
-import { comparablePart } from "./old-recordings.ts";
 import { recordingsDirectory, writtenScenarios } from "./scenarios/index.ts";
 import { firstDifference, parseTrace } from "./trace.ts";
 
@@ -19,8 +18,8 @@ afterAll(() => kubun[Symbol.asyncDispose]());
 
 test.each(writtenScenarios)("%s", async (name, scenario) => {
   const recording = readFileSync(join(recordingsDirectory, `${name}.txt`), "utf8");
-  const expected = comparablePart(parseTrace(recording), { name, recording });
-  const actual = comparablePart(await kubun.run(scenario, restartEvery), { name, recording });
+  const expected = parseTrace(recording);
+  const actual = await kubun.run(scenario, restartEvery);
   expect(firstDifference(expected, actual)?.report ?? "").toBe("");
 });
 
