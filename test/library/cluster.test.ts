@@ -331,7 +331,7 @@ describe("nodes", () => {
     expect(initializing.initContainerStatuses).toMatchObject([{ ready: false, restartCount: 1 }]);
     expect(initializing.containerStatuses).toMatchObject([{ state: { waiting: { reason: "PodInitializing" } } }]);
     const unmet = initializing.conditions!.filter(({ status }) => status === "False").map(({ type }) => type);
-    expect(unmet).toEqual(["Initialized", "Ready", "ContainersReady"]);
+    expect(unmet).toEqual(["Ready", "ContainersReady"]);
     exit.resolve(3);
     expect((await statusAfter("1m")).initContainerStatuses).toMatchObject([
       { state: { waiting: { reason: "CrashLoopBackOff" } }, lastState: { terminated: { exitCode: 3 } } },
