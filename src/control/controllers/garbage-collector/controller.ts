@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/garbagecollector
  */
-import type { KubeObject } from "#api/index.ts";
+import { groupVersion, type KubeObject } from "#api/index.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import type { Client, ReconcileResult } from "#api/client/index.ts";
 import {
@@ -80,10 +80,9 @@ function setUp({ client, world, informers, kinds, recorder }: ControllerContext)
     for (const { kind, name, uid } of ownersOf(node)) {
       const owner = graph.get(uid);
       if (!owner || canOwn(owner, node)) continue;
-      const apiVersion = resource.group ? `${resource.group}/${resource.version}` : resource.version;
       const message = `ownerRef ${kind} ${name} does not exist in namespace "${metadata.namespace ?? ""}"`;
       recorder.event(
-        { apiVersion, kind: resource.kind, metadata },
+        { apiVersion: groupVersion(resource), kind: resource.kind, metadata },
         { type: "Warning", reason: "OwnerRefInvalidNamespace", message },
       );
     }
