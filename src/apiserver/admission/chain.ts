@@ -35,6 +35,9 @@ export class AdmissionChain {
     for (const plugin of this.#plugins) {
       if (plugin.validate && isFor(plugin, request)) await plugin.validate(request);
     }
+    for (const plugin of this.#plugins) {
+      if (plugin.recheck && isFor(plugin, request)) await plugin.recheck(request);
+    }
   }
 
   /** Reports whether admission has the same result for every object that differs from this one only in its name. */

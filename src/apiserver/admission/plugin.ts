@@ -35,6 +35,8 @@ export interface AdmissionPlugin {
   admit?(request: AdmissionRequest, reinvocation: Reinvocation): void | Promise<void>;
   /** The validating phase. Sees the object as it would be stored, and throws an ApiError to reject it. */
   validate?(request: AdmissionRequest): void | Promise<void>;
+  /** Runs after all validation, for a condition that may have changed while the request waited for webhooks. */
+  recheck?(request: AdmissionRequest): Promise<void>;
 }
 
 /** Returns a `matches` function for one resource or subresource. */

@@ -54,6 +54,18 @@ describe("validating webhooks", () => {
     expect(outcome(await api.call("POST", configMaps, configMap("no", {}, { bad: "x" })))).toBe(201);
   });
 
+  test("cannot delay a creation until its namespace is being deleted", async () => {
+    await using api = await startServer();
+    await api.call("POST", "/api/v1/namespaces", { metadata: { name: "team" } });
+    const slow = hooks.serve("/outlives", async () => {
+      await api.call("DELETE", "/api/v1/namespaces/team");
+      return {};
+    });
+    await configure(api, validating, "slow", webhook("slow", slow));
+    const created = await api.call("POST", "/api/v1/namespaces/team/configmaps", configMap("late"));
+    expect(outcome(created)).toEqual(expect.stringMatching(/^403 .* because it is being terminated$/));
+  });
+
   test("are called as envtest configures them: with the server's certificate as bundle, and two slashes", async () => {
     await using api = await startServer();
     const url = hooks.serve("/envtest", denies("no")).url.replace("/envtest", "//envtest");

@@ -13,26 +13,28 @@ const undeletable: ReadonlySet<string> = new Set(["default", "kube-system", "kub
 const namespaces = { group: "", resource: "namespaces" };
 
 export function namespaceLifecycle(context: PluginContext): AdmissionPlugin {
+  async function check(request: AdmissionRequest): Promise<void> {
+    const { operation, definition, name } = request;
+    if (operation === "DELETE") {
+      const isNamespace = definition.group === "" && definition.plural === "namespaces";
+      if (isNamespace && undeletable.has(name)) throw forbidden(namespaces, name, "this namespace may not be deleted");
+      return;
+    }
+    if (!definition.namespaced) return;
+    const namespace = (await context.namespace(request.namespace)) as Namespace | undefined;
+    if (namespace === undefined) throw notFound(namespaces, request.namespace);
+    if (namespace.status?.phase === "Terminating" || namespace.metadata.deletionTimestamp !== undefined) {
+      throw terminating(request);
+    }
+  }
   return {
     name: "NamespaceLifecycle",
     isReusable: true,
     operations: ["CREATE", "DELETE"],
     matches: () => true,
-    async admit(request) {
-      const { operation, definition, name } = request;
-      if (operation === "DELETE") {
-        const isNamespace = definition.group === "" && definition.plural === "namespaces";
-        if (isNamespace && undeletable.has(name))
-          throw forbidden(namespaces, name, "this namespace may not be deleted");
-        return;
-      }
-      if (!definition.namespaced) return;
-      const namespace = (await context.namespace(request.namespace)) as Namespace | undefined;
-      if (namespace === undefined) throw notFound(namespaces, request.namespace);
-      if (namespace.status?.phase === "Terminating" || namespace.metadata.deletionTimestamp !== undefined) {
-        throw terminating(request);
-      }
-    },
+    admit: check,
+    // The namespace controller does not wait for requests in flight, whose objects would outlive the namespace.
+    recheck: check,
   };
 }
 

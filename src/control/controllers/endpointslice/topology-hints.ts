@@ -1,6 +1,8 @@
 /**
  * Topology-aware hints for Services with `service.kubernetes.io/topology-mode: Auto` (KEP-2433). Each zone is assigned
  * endpoints in proportion to its CPU, starting with the endpoints located in that zone. Pure.
+ *
+ * @see k8s.io/endpointslice/topologycache
  */
 import { quantityMilliValue, tryParseQuantity } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
