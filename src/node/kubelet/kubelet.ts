@@ -170,7 +170,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
 
   return {
     async start() {
-      await node.enforcer.start();
+      await node.enforcer.apply();
       await eviction.watchPressure();
       await volumes.load();
       await pods.interruptions.load();

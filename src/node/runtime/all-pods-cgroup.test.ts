@@ -20,3 +20,9 @@ test.each([
   await cgroup.setLimits({});
   expect([read(), cgroup.usedMemoryBytes()]).toEqual([lifted, used]);
 });
+
+test("without a common cgroup, limits cannot be set, and there are none to lift", async () => {
+  const cgroup = allPodsCgroupAt(undefined, ".");
+  await expect(cgroup.setLimits({ pids: 9 })).rejects.toThrow("no common cgroup");
+  await cgroup.setLimits({});
+});

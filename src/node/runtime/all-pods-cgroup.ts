@@ -25,6 +25,7 @@ export function allPodsCgroupAt(layout: CgroupLayout | undefined, path: string):
   const { cpu, limit, unlimited, usage, cache } = versions[layout?.version ?? 2];
   return {
     async setLimits({ cpuShares, memoryBytes, pids }) {
+      if (!layout && (cpuShares ?? memoryBytes ?? pids) === undefined) return;
       if (!layout)
         throw new RuntimeError("Unsupported", "pods have no common cgroup; use the runtime's cgroupfs driver");
       const write = (controller: string, file: string, value: number | string) =>

@@ -3,6 +3,7 @@ import { allocatableOf } from "#node/kubelet/eviction/allocatable.ts";
 import type { Reservations } from "#node/kubelet/eviction/reserved.ts";
 import type { AllPodsCgroup, AllPodsLimits } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
+import { textOf } from "../../support/problems.ts";
 
 const gibibyte = 2 ** 30;
 
@@ -41,4 +42,21 @@ test("reserved resources are not allocatable, and are enforced by limits and evi
 
 test("a node cannot reserve more than it has", () => {
   expect(() => allocatableOf({ cpu: "1" }, [], { kubeReserved: { cpu: "2" } })).toThrow("more cpu than the node has");
+});
+
+test("a failure to lift old reservations is a problem until a retry succeeds", async () => {
+  let reservations: Reservations = { kubeReserved: { memory: "1Gi" } };
+  await using t = await startKubelet({ atEachStart: async () => reservations });
+  const allPodsCgroup: AllPodsCgroup = {
+    setLimits: () => Promise.reject(new Error("EROFS")),
+    usedMemoryBytes: () => 0,
+  };
+  Object.assign(t.runtime, { allPodsCgroup });
+  reservations = {};
+  await t.restart();
+  await t.world.advance(70_000);
+  expect(textOf(t.kubelet.problems())).toContain("failed to lift");
+  allPodsCgroup.setLimits = async () => undefined;
+  await t.world.advance(10_000);
+  expect(textOf(t.kubelet.problems())).not.toContain("failed to lift");
 });

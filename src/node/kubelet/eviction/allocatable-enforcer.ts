@@ -15,14 +15,19 @@ export class AllocatableEnforcer {
   readonly #base: KubeletBase;
   readonly #limits: AllPodsLimits;
   readonly #failure: LastingFailure;
-  readonly #cancel: Cancel | undefined;
+  readonly #cancel: Cancel;
+  /** Shows that the limits are this node's, because all nodes on a host share the cgroup. */
+  readonly #marker: string;
+  #isMarkerCurrent = false;
 
   constructor(base: KubeletBase, limits: AllPodsLimits) {
     const { clock } = base.world;
     this.#base = base;
     this.#limits = limits;
-    this.#failure = new LastingFailure(clock, "enforce --system-reserved and --kube-reserved");
-    if (this.#hasLimits) this.#cancel = repeat(clock, periodMs, () => this.apply());
+    this.#marker = `${base.directory}/allocatable-enforced`;
+    const verb = this.#hasLimits ? "enforce" : "lift the limits of an earlier";
+    this.#failure = new LastingFailure(clock, `${verb} --system-reserved and --kube-reserved`);
+    this.#cancel = repeat(clock, periodMs, () => this.apply());
   }
 
   get problem(): ComponentProblem | undefined {
@@ -30,32 +35,33 @@ export class AllocatableEnforcer {
   }
 
   /**
-   * Sets the limits, or lifts those of an earlier run. A marker file shows whether the limits are this node's, because all
-   * nodes on a host share the cgroup. Never rejects, so that a node can start on a full disk.
+   * Sets the limits, or lifts those of an earlier run. Call this at startup and after a sandbox is created, because the
+   * cgroup exists only while it has pods. Never rejects, so that a node can start on a full disk.
    */
-  async start(): Promise<void> {
-    const { world, host, runtime, directory } = this.#base;
-    const marker = `${directory}/allocatable-enforced`;
-    try {
-      if (this.#hasLimits) await host.writeFileInPlace(marker, "", 0o600);
-      else if (await host.readFile(marker)) {
-        await runtime.allPodsCgroup?.setLimits({});
-        await host.removeTree(marker);
-      }
-    } catch (error) {
-      world.log.warn("failed to record or lift the limits for all pods", { error });
-    }
-    await this.apply();
+  async apply(): Promise<void> {
+    await this.#failure
+      .track(this.#hasLimits ? this.#enforce() : this.#lift())
+      .catch((error: unknown) => this.#base.world.log.warn("failed to update the limits for all pods", { error }));
   }
 
-  /** Call this after a sandbox is created, because the cgroup exists only while it has pods. Never rejects. */
-  async apply(): Promise<void> {
-    const { world, runtime } = this.#base;
-    const cgroup = this.#hasLimits && runtime.allPodsCgroup;
-    if (!cgroup) return;
-    await this.#failure
-      .track(cgroup.setLimits(this.#limits))
-      .catch((error: unknown) => world.log.warn("failed to set the limits for all pods", { error }));
+  async #enforce(): Promise<void> {
+    const { host, runtime } = this.#base;
+    try {
+      if (!this.#isMarkerCurrent) await host.writeFileInPlace(this.#marker, "", 0o600);
+      this.#isMarkerCurrent = true;
+    } finally {
+      await runtime.allPodsCgroup?.setLimits(this.#limits);
+    }
+  }
+
+  async #lift(): Promise<void> {
+    const { host, runtime } = this.#base;
+    if (!this.#isMarkerCurrent && (await host.readFile(this.#marker))) {
+      await runtime.allPodsCgroup?.setLimits({});
+      await host.removeTree(this.#marker);
+    }
+    this.#isMarkerCurrent = true;
+    this.#cancel();
   }
 
   /** Returns the runtime's node stats, with `allocatableMemory.available` if memory is reserved. */
@@ -69,7 +75,7 @@ export class AllocatableEnforcer {
   }
 
   stop(): void {
-    this.#cancel?.();
+    this.#cancel();
   }
 
   get #hasLimits(): boolean {
