@@ -1,4 +1,8 @@
-/** Creates this node's Node object, and rewrites its status when the status changes or gets too old. */
+/**
+ * Creates this node's Node object, and rewrites its status when the status changes or gets too old.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet
+ */
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";

@@ -3,6 +3,7 @@ import { createInformer, resourceReferences } from "#api/client/index.ts";
 import { shuttingDownMessage } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import { within } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import { AllocatableEnforcer } from "../eviction/allocatable-enforcer.ts";
@@ -68,6 +69,7 @@ type NodeSettings = Pick<
 
 const defaultLeasePeriodMs = 1000;
 const defaultLeaseDurationSeconds = 40;
+const imagesWaitMs = 2_000;
 const statusPeriodMs = 5 * 60_000;
 
 export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: NodeSettings): NodePart {
@@ -87,6 +89,17 @@ export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: 
     devices: () => ({ capacity: {}, allocatable: {} }),
   };
   let onHeartbeat: HeartbeatListener = () => () => undefined;
+  let images: NodeFacts["images"] = [];
+
+  /** Falls back to the last list, because the status must still be written while the runtime is down or hangs. */
+  async function listImages(): Promise<NodeFacts["images"]> {
+    const result = runtime.images.list().then(
+      (listed) => (images = listed),
+      (error: unknown) => world.log.warn("failed to list images for the node status", { error }),
+    );
+    await within(world.clock, imagesWaitMs, { result, late: undefined });
+    return images;
+  }
 
   const agent = new NodeAgent({
     world,
@@ -108,7 +121,7 @@ export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: 
       kubeletVersion: settings.version,
       runtimeVersion: hostInfo.runtimeVersion,
       kubeletPort: settings.port,
-      images: await runtime.images.list(),
+      images: await listImages(),
       pressure: state.pressure(),
       notReady: state.isShuttingDown()
         ? shuttingDownMessage

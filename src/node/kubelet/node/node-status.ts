@@ -1,4 +1,8 @@
-/** Computes the labels and status of this node's Node object. */
+/**
+ * Computes the labels and status of this node's Node object.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/nodestatus
+ */
 import { formatTime, isExtendedResource } from "#api/index.ts";
 import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "#api/types/core.v1.ts";
 import type { ImageStatus, RuntimeVersion } from "#node/runtime/index.ts";

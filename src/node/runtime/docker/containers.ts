@@ -4,17 +4,21 @@
  */
 import type { Readable } from "node:stream";
 import type Docker from "dockerode";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
 import { labels } from "./create-options.ts";
 import { statusCodeOf } from "./daemon.ts";
 import { type DockerRecord, isSandbox, recordOf } from "./records.ts";
 
 const reconnectMs = 1000;
+/** A daemon restart must not cause the node's pods to be evicted. */
+const quietRetriesMax = 30;
 /** Events after which a container is inspected again. */
 const relevantActions: ReadonlySet<string> = new Set(["create", "start", "die", "oom", "destroy", "stop", "kill"]);
 
 export class DockerContainers {
+  /** Set once the daemon has been unreachable for too long. */
+  problem: string | undefined;
   readonly #world: World;
   readonly #docker: () => Promise<Docker>;
   /** Value of the label that distinguishes these containers from others on the same daemon. */
@@ -117,18 +121,28 @@ export class DockerContainers {
     for (const name of ["end", "close", "error"]) stream.on(name, onEnd);
   }
 
-  #reconnectLater(): void {
-    this.#cancelReconnect = this.#world.clock.after(reconnectMs, () => void this.#reconnect());
+  #reconnectLater(retries = 0): void {
+    this.#cancelReconnect = this.#world.clock.after(reconnectMs, () => void this.#reconnect(retries));
   }
 
-  async #reconnect(): Promise<void> {
+  async #reconnect(retries: number): Promise<void> {
+    // Containers that were removed during the outage have changed too.
+    const before = this.all();
     try {
       await this.follow();
-      for (const record of this.#records.values()) this.notify(record);
+      this.#setProblem(undefined);
+      for (const record of [...before, ...this.all()]) this.notify(record);
     } catch (error) {
       this.#world.log.warn("failed to reconnect to the Docker daemon", { error });
-      this.#reconnectLater();
+      if (retries === quietRetriesMax) this.#setProblem(`container runtime is down: ${errorMessage(error)}`);
+      this.#reconnectLater(retries + 1);
     }
+  }
+
+  #setProblem(problem: string | undefined): void {
+    if (problem === this.problem) return;
+    this.problem = problem;
+    for (const listener of [...this.#listeners]) listener("");
   }
 
   async #onEvent(line: string): Promise<void> {

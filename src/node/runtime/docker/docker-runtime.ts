@@ -129,6 +129,10 @@ class DockerRuntime implements Runtime {
     };
   }
 
+  problem(): string | undefined {
+    return this.#containers.problem;
+  }
+
   onChange(listener: (sandboxId: string) => void): () => void {
     return this.#containers.onChange(listener);
   }
