@@ -1,7 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { podSummary } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { startKubelet } from "./harness.ts";
+import { nodeName, startKubelet } from "./harness.ts";
 import { configOf, container, image, isReady, remove, statusOf, waitingReason } from "./pods.ts";
 
 describe("configuration", () => {
@@ -258,6 +258,37 @@ describe("the node", () => {
     });
     expect(podSummary(pod).status).toBe("OutOfcpu");
     expect(t.runtime.calls.runSandbox).toBe(1);
+  });
+
+  test("preempts a pod for a critical pod, and holds the capacity until the victim has stopped", async () => {
+    await using t = await startKubelet();
+    const containers = [container("app", { resources: { requests: { cpu: "3" } } })];
+    const lifecycle = { preStop: { sleep: { seconds: 10 } } };
+    await t.createPod("victim", { containers: [{ ...containers[0]!, lifecycle }] });
+    await t.until("victim", isReady);
+    await t.createPod("critical", { containers, priorityClassName: "system-node-critical" });
+    await t.until("victim", (pod) => pod?.status?.reason === "Preempting");
+    await t.createPod("replacement", { containers });
+    expect((await t.untilPhase("replacement", "Failed")).status!.reason).toBe("OutOfcpu");
+    expect(t.runtime.calls.runSandbox).toBe(1);
+    await t.until("critical", isReady);
+    expect((await t.untilPhase("victim", "Failed")).status!.conditions).toContainEqual(
+      expect.objectContaining({ type: "DisruptionTarget", reason: "TerminationByKubelet" }),
+    );
+  });
+
+  test.each([
+    ["fails", () => Promise.reject(new Error("down"))],
+    ["hangs", () => new Promise<never>(() => undefined)],
+  ])("updates its status while listing images %s", async (_, list) => {
+    await using t = await startKubelet();
+    const { images } = t.kubelet.node!.status!;
+    spyOn(t.runtime.images, "list").mockImplementation(list);
+    Object.assign(t.runtime, { problem: () => "the runtime is down" });
+    const patch = { status: { capacity: { "example.com/trigger": "1" } } };
+    await t.client.patch(resourceReferences.nodes, { name: nodeName }, patch, { type: "merge", subresource: "status" });
+    await t.until("none", () => t.kubelet.node!.status!.conditions!.some(({ reason }) => reason === "KubeletNotReady"));
+    expect(t.kubelet.node!.status!.images).toEqual(images);
   });
 
   test("stops the dead sandbox of a pod that has failed with it, so that its address and host ports are free", async () => {

@@ -44,17 +44,13 @@ const safeSysctls: ReadonlySet<string> = new Set([
 ]);
 
 export function admitPod(input: AdmissionInput): Refusal | undefined {
-  const { pod, others, allocatable, pressure } = input;
+  const { pod, others, pressure } = input;
   if (!isAcceptedUnder(pressure, pod)) {
     return { reason: "Evicted", message: `The node had condition: [${[...pressure].join(" ")}]. ` };
   }
   const unsupported = forbiddenSysctl(pod) ?? unsupportedField(pod, input.features);
   if (unsupported) return unsupported;
-  const podsMax = units(allocatable.pods);
-  const isFull = podsMax > 0 && others.length >= podsMax;
-  const shortfall = isFull
-    ? { name: "pods", requested: 1, used: others.length, capacity: podsMax }
-    : shortfallsOf(pod, input)[0];
+  const shortfall = firstShortfallOf(pod, input);
   if (shortfall) return { reason: `OutOf${shortfall.name}`, message: describeShortfall(shortfall) };
   if (!hasPortConflict(pod, others)) return undefined;
   return failed("NodePorts", "node(s) didn't have free ports for the requested pod ports");
@@ -98,6 +94,12 @@ interface Shortfall {
   readonly capacity: number;
 }
 
+export function firstShortfallOf(pod: Pod, node: NodeCapacity): Shortfall | undefined {
+  const capacity = units(node.allocatable.pods);
+  const used = node.others.length;
+  return capacity > 0 && used >= capacity ? { name: "pods", requested: 1, used, capacity } : shortfallsOf(pod, node)[0];
+}
+
 /**
  * Skips extended resources that the kubelet does not advertise. Other components, such as device drivers, account for
  * those resources.
@@ -118,7 +120,7 @@ function shortfallsOf(pod: Pod, { others, allocatable }: NodeCapacity): readonly
 const describeShortfall = ({ name, requested, used, capacity }: Shortfall): string =>
   `Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`;
 
-function hasPortConflict(pod: Pod, others: readonly Pod[]): boolean {
+export function hasPortConflict(pod: Pod, others: readonly Pod[]): boolean {
   const isEverywhere = ({ hostIP }: ContainerPort) => !hostIP || hostIP === "0.0.0.0";
   const collide = (a: ContainerPort, b: ContainerPort) =>
     a.hostPort === b.hostPort &&

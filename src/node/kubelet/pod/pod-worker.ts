@@ -59,6 +59,7 @@ import {
 } from "./pod-spec.ts";
 import { podStatusOf, withOwnHistory } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
+import { preemptionFailure } from "./preemption.ts";
 import { Replacements } from "./replacements.ts";
 import { callBackoff } from "./restart-backoff.ts";
 import { currentRound } from "./rounds.ts";
@@ -736,10 +737,11 @@ export async function runtimeHandlerOf(client: Client, pod: Pod): Promise<string
   return (await clientForPod(client, pod.metadata.uid!).get(resourceReferences.runtimeClasses, { name })).handler;
 }
 
-/** Resumes an eviction or shutdown termination that a kubelet restart interrupted. */
+/** Resumes an eviction, preemption or shutdown termination that a kubelet restart interrupted. */
 function interruptedEviction({ status }: Pod): PodFailure | undefined {
+  if (isTerminalPhase(status?.phase)) return undefined;
+  if (status?.reason === preemptionFailure.reason) return preemptionFailure;
   if (status?.reason !== "Evicted" && status?.reason !== shutdownFailure.reason) return undefined;
-  if (isTerminalPhase(status.phase)) return undefined;
   return { reason: status.reason, message: status.message ?? "", graceSeconds: 1 };
 }
 

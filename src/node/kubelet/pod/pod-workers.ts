@@ -6,7 +6,7 @@
 import { resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { backoffMs, sleep } from "#lib/base/index.ts";
+import { backoffMs, sleep, within } from "#lib/base/index.ts";
 import { podsDirectoryOf } from "../base.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import { type NodeLayout, unmetExpectations } from "../layout/expectations.ts";
@@ -16,8 +16,12 @@ import { admitPod, admitResize, admitToNode, type NodeCapacity } from "./admissi
 import type { PodReporter } from "./pod-reporter.ts";
 import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerListener, type PodWorkerParts, runtimeHandlerOf } from "./pod-worker.ts";
+import { preemptionFailure, selectVictims } from "./preemption.ts";
 import { callBackoff } from "./restart-backoff.ts";
 import { ignoredFields, type Refusal } from "./supported-fields.ts";
+
+/** A victim's grace period must not delay a critical pod for longer than this. */
+const preemptionWaitMsMax = 60_000;
 
 export class PodWorkers {
   readonly #parts: PodWorkerParts;
@@ -26,6 +30,8 @@ export class PodWorkers {
   readonly #workers = new Map<string, PodWorker>();
   /** New pods whose admission is waiting for a fresh read of the Node, by UID. */
   readonly #waiting = new Map<string, Pod>();
+  /** Critical pods that wait for their victims to stop, by UID. They already count against the node's capacity. */
+  readonly #preemptors = new Map<string, Pod>();
   #isStopped = false;
 
   constructor(parts: PodWorkerParts, reporter: PodReporter) {
@@ -104,6 +110,7 @@ export class PodWorkers {
   accept(pod: Pod): void {
     const uid = pod.metadata.uid!;
     if (this.#waiting.has(uid)) return void this.#waiting.set(uid, pod);
+    if (this.#preemptors.has(uid)) return void this.#preemptors.set(uid, pod);
     const known = this.#workers.get(uid);
     if (known) return this.#update(known, pod);
     const node = this.#parts.node.object;
@@ -115,6 +122,7 @@ export class PodWorkers {
   /** Handles the deletion of a pod's API object. */
   remove(uid: string): void {
     this.#waiting.delete(uid);
+    this.#preemptors.delete(uid);
     this.#workers.get(uid)?.remove();
     this.#allocateDeferred();
   }
@@ -163,10 +171,13 @@ export class PodWorkers {
   #start(pod: Pod, refusalByNode: Refusal | undefined): void {
     // The pod stays pending. If it were rejected, its controller might keep creating more.
     if (this.#parts.node.state.isShuttingDown() && !pod.metadata.deletionTimestamp) return;
+    const refusal = isNew(pod) ? (refusalByNode ?? this.#admit(pod)) : undefined;
+    const mayPreempt = refusal?.reason.startsWith("OutOf") && !this.#parts.isStale(pod);
+    const victims = mayPreempt ? selectVictims(pod, this.#capacityFor(pod)) : [];
+    if (victims.length > 0) return void this.#startAfterPreempting(pod, victims);
     const { events } = this.#parts.base;
     this.#parts.volumes.references.follow(pod.metadata.uid!, referencesOf(pod));
     const worker = this.#add(pod);
-    const refusal = isNew(pod) ? (refusalByNode ?? this.#admit(pod)) : undefined;
     if (refusal) {
       events.pod(pod, "Warning", refusal.reason, refusal.message);
       worker.fail({ reason: refusal.reason, message: `Pod was rejected: ${refusal.message}` });
@@ -207,6 +218,24 @@ export class PodWorkers {
     }
   }
 
+  async #startAfterPreempting(first: Pod, victims: readonly Pod[]): Promise<void> {
+    const { world, events } = this.#parts.base;
+    const uid = first.metadata.uid!;
+    this.#preemptors.set(uid, first);
+    const stops = victims.map((victim) => {
+      // A victim that is itself a waiting preemptor has no worker yet.
+      const worker = this.get(victim.metadata.uid) ?? this.#add(victim);
+      this.#preemptors.delete(victim.metadata.uid!);
+      events.pod(victim, "Warning", preemptionFailure.reason, preemptionFailure.message);
+      worker.fail(preemptionFailure);
+      return worker.down;
+    });
+    await within(world.clock, preemptionWaitMsMax, { result: Promise.all(stops), late: undefined });
+    const pod = this.#preemptors.get(uid);
+    this.#preemptors.delete(uid);
+    if (pod && !this.#isStopped) this.#start(pod, undefined);
+  }
+
   #allocate(worker: PodWorker): void {
     if (this.#parts.isStale(worker.pod)) return;
     worker.allocate((pod) => admitResize(pod, this.#capacityFor(pod)));
@@ -230,7 +259,7 @@ export class PodWorkers {
   #capacityFor(pod: Pod): NodeCapacity {
     const counts = (other: Pod) => other.metadata.uid !== pod.metadata.uid && (isStaticPod(other) || !isStaticPod(pod));
     return {
-      others: this.counted.map((each) => each.pod).filter(counts),
+      others: [...this.counted.map((each) => each.pod), ...this.#preemptors.values()].filter(counts),
       allocatable: this.#parts.node.facts.allocatable,
     };
   }

@@ -1,6 +1,8 @@
 /**
  * Caches the runtime's sandboxes and containers by pod. It relists after a change, and all pod workers share the
  * result, so a burst of changes costs a single listing.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/pleg
  */
 import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
 import type { WorkMetrics } from "../stats/work-metrics.ts";
