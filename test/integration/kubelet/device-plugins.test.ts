@@ -43,10 +43,12 @@ async function startWithPlugin() {
     },
   };
   const callPlugin = (async (path, method, request) => {
-    expect(path).toBe("/var/lib/kubelet/device-plugins/stick.sock");
+    expect(path).toStartWith("/var/lib/kubelet/device-plugins/stick");
     return answers[method.path.split("/").at(-1)!]!(request as never);
   }) as PluginCall;
-  const watchPlugin: PluginWatch = ({ onMessage, signal }) => {
+  const watched: string[] = [];
+  const watchPlugin: PluginWatch = ({ path, onMessage, signal }) => {
+    watched.push(path);
     const { promise, resolve } = Promise.withResolvers<void>();
     stream = { send: (devices) => onMessage({ devices } as never), end: resolve };
     return untilAborted(promise, signal);
@@ -69,9 +71,10 @@ async function startWithPlugin() {
       refusal = text;
     },
     endPlugin: () => stream!.end(),
-    async startPlugin() {
+    watched,
+    async startPlugin(fields: object = {}) {
       stream = undefined;
-      register();
+      register(fields);
       await t.eventually(() => stream !== undefined);
       offer({ a: "Healthy", b: "Healthy" });
     },
@@ -179,4 +182,15 @@ test("a plugin cannot offer a resource of Kubernetes, nor speak another version"
   await using t = await startWithPlugin();
   expect(() => t.register({ resourceName: "memory" })).toThrow('the ResourceName "memory" is invalid');
   expect(() => t.register({ version: "v1alpha" })).toThrow("only the version v1beta1");
+});
+
+test("the previous plugin takes over again when its replacement exits", async () => {
+  await using t = await startWithPlugin();
+  await t.startPlugin();
+  await t.startPlugin({ endpoint: "stick-2.sock" });
+  t.endPlugin();
+  await t.until("none", () => t.watched.length === 3);
+  expect(t.watched[2]).toEndWith("/stick.sock");
+  t.offer({ a: "Healthy" });
+  await t.untilNodeHas("1/1");
 });

@@ -30,6 +30,7 @@ async function startWithDriver() {
     const { claims } = request as { readonly claims: readonly { readonly name: string; readonly uid: string }[] };
     const word = method === prepare.path ? "prepare" : "unprepare";
     for (const { name } of claims) said.push(`${word} ${name}`);
+    if (refusal === "skip") return { claims: [] };
     if (refusal) throw new RpcError("Unavailable", refusal);
     const device = {
       requestNames: ["gpu"],
@@ -148,6 +149,23 @@ test("a pod gets its final phase only after its devices are released", async () 
   expect(t.said.at(-1)).toBe("unprepare gpus");
 });
 
+test.each(["timeout", "skip"])(
+  "after a failed unprepare (%s), the next pod prepares the claim again",
+  async (refusal) => {
+    await using t = await startWithDriver();
+    t.register("1");
+    await t.claim("shared", [await t.podOn("a", "shared")]);
+    await t.untilPhase("a", "Running");
+    t.refuse(refusal);
+    await t.client.delete(resources.pods, { name: "a", namespace: "default" });
+    await t.until("a", () => t.said.length === 3);
+    t.refuse("");
+    await t.claim("shared", [await t.podOn("b", "shared")]);
+    await t.untilPhase("b", "Running");
+    expect(t.said.at(-1)).toBe("prepare shared");
+  },
+);
+
 test("the ResourceSlices of a driver that stays away are deleted", async () => {
   await using t = await startWithDriver();
   t.register("1");
@@ -169,6 +187,8 @@ test("the ResourceSlices of a driver that stays away are deleted", async () => {
       await t.world.advance(1000);
       return Bun.deepEquals(await names(), wanted);
     });
+  let attempts = 0;
+  t.isLost = ({ method }) => method === "DELETE" && attempts++ === 0;
   await becomes(["mine"]);
   // An update replaces the socket of the driver.
   t.register("2");

@@ -33,6 +33,16 @@ export class ClaimRecords extends Records<ClaimRecord> {
    * devices.
    */
   override load(): Promise<void> {
-    return super.load((record) => ({ ...record, drivers: mapValues(record.drivers, () => null) }));
+    return super.load(withoutDevices);
+  }
+
+  /** Needs no write, which could fail on a full disk, because `load` forgets the devices too. */
+  forgetDevices(record: ClaimRecord): void {
+    this.setInMemory(withoutDevices(record));
   }
 }
+
+const withoutDevices = (record: ClaimRecord): ClaimRecord => ({
+  ...record,
+  drivers: mapValues(record.drivers, () => null),
+});

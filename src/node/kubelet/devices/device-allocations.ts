@@ -2,6 +2,8 @@
  * Allocates device plugin devices to pods. An allocation is persisted before a container uses the device, and is
  * removed only after the pod's last container has exited. No two pods therefore share a device, even across a kubelet
  * restart.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm/devicemanager
  */
 import * as v from "valibot";
 import type { ComponentProblem } from "#api/problems/index.ts";

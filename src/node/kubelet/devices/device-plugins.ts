@@ -3,6 +3,8 @@
  *
  * Every resource name ever advertised is persisted. Otherwise a restarted kubelet would leave a stale count in the
  * Node, and would start pods that request the resource without giving them a device.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm/devicemanager
  */
 import { isExtendedResource } from "#api/index.ts";
 import { type Cancel, equalJson, errorMessage, KeyedLock, sleep, type World } from "#lib/base/index.ts";
@@ -147,11 +149,26 @@ export class DevicePlugins {
       if (!this.#plugins.has(resource)) await this.#remember(resource);
       if (this.#isStopped) return;
       const former = this.#plugins.get(resource);
+      const formerEndpoint = this.isConnected(resource) ? former?.endpoint : undefined;
       disconnect(former);
       const plugin = { endpoint, options, devices: former?.devices ?? [], end: new AbortController() };
       this.#plugins.set(resource, plugin);
-      void this.#follow(resource, plugin);
+      void this.#follow(resource, plugin).then(() => this.#fallBack(resource, plugin, formerEndpoint));
     });
+  }
+
+  /** Returns to a plugin that has outlived its replacement, as in a canceled rollout. It will not register again. */
+  async #fallBack(resource: string, ended: Connection, endpoint: string | undefined): Promise<void> {
+    const { world, call } = this.#options;
+    const { signal } = ended.end;
+    if (endpoint === undefined || endpoint === ended.endpoint || signal.aborted) return;
+    try {
+      // Probe once first, because the retries in `#connect` would delay a restarted plugin.
+      await call(endpoint, getOptions, {});
+      if (!signal.aborted) await this.#connect(resource, endpoint, [devicePluginVersion]);
+    } catch (error) {
+      world.log.debug("the previous device plugin is gone too", { resource, error });
+    }
   }
 
   async #askOptions(endpoint: string): Promise<PluginOptions> {

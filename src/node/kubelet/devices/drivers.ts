@@ -2,7 +2,7 @@
  * Tracks this node's DRA drivers. If a driver stays unregistered, its ResourceSlices are deleted, so that no pods are
  * scheduled here that cannot start.
  */
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, isOffline, resourceReferences } from "#api/client/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../plugins/plugin-registry.ts";
 import type { PluginInfo } from "../plugins/registration-api.ts";
@@ -52,13 +52,14 @@ export class Drivers {
   }
 
   #deleteSlicesLater(driver?: string): void {
-    const { world } = this.#options;
+    const { world, client } = this.#options;
     if (this.#isStopped) return;
     const cancel = world.clock.after(pluginAbsenceMs, () => {
       this.#timers.delete(cancel);
-      this.#deleteSlices(driver).catch((error: unknown) =>
-        world.log.warn("failed to delete ResourceSlices", { error }),
-      );
+      this.#deleteSlices(driver).catch((error: unknown) => {
+        world.log[isOffline(client) ? "debug" : "warn"]("failed to delete ResourceSlices, will retry", { error });
+        this.#deleteSlicesLater(driver);
+      });
     });
     this.#timers.add(cancel);
   }

@@ -1,6 +1,8 @@
 /**
  * Manages the resource claims of this node's pods. Drivers prepare a claim before the first pod that uses it starts,
  * and unprepare the claim after the last such pod has terminated.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/cm/dra
  */
 import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
@@ -166,10 +168,14 @@ export class PreparedClaims {
     const pods = record.pods.filter((each) => each !== podUid);
     if (pods.length > 0) return this.#records.save({ ...record, pods });
     const { namespace, name } = record;
+    // Even a failed call may have released the devices, so the next pod must prepare them again.
+    this.#records.forgetDevices(record);
     for (const driverName of Object.keys(record.drivers)) {
       const { endpoint, methods } = await this.#driver(driverName);
       const answer = await this.#options.call(endpoint, methods.unprepare, { claims: [{ namespace, name, uid }] });
-      const error = answer.claims.find((each) => each.uid === uid)?.outcome?.error;
+      const own = answer.claims.find((each) => each.uid === uid);
+      if (!own) throw new Error(`NodeUnprepareResources skipped ResourceClaim ${name}`);
+      const error = own.outcome?.error;
       if (error) throw new Error(`NodeUnprepareResources failed for ResourceClaim ${name}: ${error}`);
     }
     await this.#records.remove(uid);

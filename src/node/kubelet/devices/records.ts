@@ -36,6 +36,10 @@ export class Records<T extends { readonly uid: string }> {
 
   async save(record: T): Promise<void> {
     await this.#options.host.writeFile(this.#fileOf(record.uid), JSON.stringify(record), 0o600);
+    this.setInMemory(record);
+  }
+
+  protected setInMemory(record: T): void {
     this.#byUid.set(record.uid, record);
   }
 
