@@ -102,7 +102,14 @@ export function createLinuxHost(options: {
       if ((await mountPointsBelow(path)).length > 0) return false;
       const data = ["mode=777", sizeBytes > 0 && `size=${sizeBytes}`, pageBytes && `pagesize=${pageBytes}`];
       const type = pageBytes ? "hugetlbfs" : "tmpfs";
-      mount({ source: type, target: path, type, data: data.filter(Boolean).join() });
+      const request = { source: type, target: path, type, data: data.filter(Boolean).join() };
+      try {
+        mount(pageBytes ? request : { ...request, data: `${request.data},noswap` });
+      } catch (error) {
+        // `noswap` needs Linux 6.4 and the initial user namespace.
+        if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
+        mount(request);
+      }
       // Upstream keeps the sticky bit of a new tmpfs, and `subPath` directories inherit it.
       await chmod(path, pageBytes ? 0o777 : 0o1777);
       return true;
