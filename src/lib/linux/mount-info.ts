@@ -13,13 +13,26 @@ export interface MountEntry {
   readonly source: string;
   /** The per-mount flag, not the superblock's. */
   readonly isReadOnly: boolean;
+  /** The per-mount options, such as `noexec`. */
+  readonly options: readonly string[];
   readonly isShared: boolean;
 }
 
 /** @see https://man7.org/linux/man-pages/man5/proc_pid_mountinfo.5.html */
 export function parseMountInfo(text: string): readonly MountEntry[] {
-  return [...text.matchAll(/^(\d+) (\d+) ([^ ]+) ([^ ]+) ([^ ]+) (r[ow])[^ ]*(.*?) - ([^ ]+) ?([^ \n]*)/gm)].map(
-    ([, id, parentId, device = "", root = "", point = "", access, optionalFields = "", type = "", source = ""]) => ({
+  return [...text.matchAll(/^(\d+) (\d+) ([^ ]+) ([^ ]+) ([^ ]+) (r[ow][^ ]*)(.*?) - ([^ ]+) ?([^ \n]*)/gm)].map(
+    ([
+      ,
+      id,
+      parentId,
+      device = "",
+      root = "",
+      point = "",
+      options = "",
+      optionalFields = "",
+      type = "",
+      source = "",
+    ]) => ({
       id: Number(id),
       parentId: Number(parentId),
       device,
@@ -27,7 +40,8 @@ export function parseMountInfo(text: string): readonly MountEntry[] {
       point: unescape(point),
       type,
       source: unescape(source),
-      isReadOnly: access === "ro",
+      isReadOnly: options.startsWith("ro"),
+      options: options.split(","),
       isShared: optionalFields.includes(" shared:"),
     }),
   );

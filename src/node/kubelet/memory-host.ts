@@ -99,6 +99,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       bind: async (_source, target) => void directories.add(target),
       shareMounts: async () => undefined,
       mountNfs: async (share, target) => void mounts.set(target, share),
+      mountOptionsOf: async () => [],
       isBlockDevice: async (path) => path.startsWith("/dev/"),
       mountDisk: async (disk, target) => void mounts.set(target, disk),
       growDisk: async () => undefined,

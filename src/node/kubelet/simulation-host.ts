@@ -42,6 +42,7 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   fileIdOf: nothing,
   fileSystemOf: nothing,
   mountNfs: nothing,
+  mountOptionsOf: async () => [],
   isBlockDevice: async () => false,
   mountDisk: nothing,
   growDisk: nothing,

@@ -370,6 +370,11 @@ describe("the local provisioner", () => {
     ["a claim that names a volume", { spec: { volumeName: "v" } }],
     ["a claim that the binder has not passed on", { metadata: { annotations: undefined } }],
     ["a terminating claim", { metadata: terminating }],
+    [
+      "a class with noexec",
+      { spec: { storageClassName: "strict" } },
+      "local volumes do not support the mount option noexec",
+    ],
     ["a block device", { spec: { volumeMode: "Block" } }, "local volumes cannot have volumeMode Block"],
     [
       "a claim without a node",
@@ -378,6 +383,7 @@ describe("the local provisioner", () => {
     ],
   ])("creates nothing for %s", async (...[, changes, message]) => {
     await addClass("other", { provisioner: "example.com/disks" });
+    await addClass("strict", { provisioner: localVolumeDriver, mountOptions: ["noatime", "noexec"] });
     const { controller } = await provision(changes);
     expect([controller.writes, controller.events]).toEqual([
       [],

@@ -404,3 +404,31 @@ test("a device of a local volume is mounted for each pod, and for one pod at a t
   for (const name of ["one", "two"]) await s.remove(name);
   expect(t.host.mounts.size).toBe(0);
 });
+
+test("a local directory is refused until its host mount has the restrictions in mountOptions", async () => {
+  await using s = await start();
+  const { t } = s;
+  await t.host.makeDirectory("/data", 0o755);
+  t.host.storage.mountOptionsOf = async () => ["rw", "nodev"];
+  const mountOptions = ["noatime", "nodev,noexec,ro"];
+  await s.bind({ local: { path: "/data" }, mountOptions, nodeAffinity: affinityToNode(nodeName) });
+  await t.createPod("user", user);
+  await s.pass(async () => (await t.events("user")).join().includes("/data is not mounted with noexec;"));
+  expect(await t.runtime.listContainers()).toEqual([]);
+  t.host.storage.mountOptionsOf = async () => ["rw", "nodev", "noexec"];
+  await t.untilPhase("user", "Running");
+  const { mounts } = t.runtime.configOf((await t.runtime.listContainers())[0]!.id);
+  expect(mounts).toContainEqual(expect.objectContaining({ hostPath: "/data", readOnly: true }));
+});
+
+test("a deleted claim that has lost its protection is not mounted", async () => {
+  await using s = await start();
+  const { t, client } = s;
+  await s.bind({ nfs: { server: "files", path: "/export" } });
+  const patch = { metadata: { finalizers: ["example.com/other"] } };
+  await client.patch(persistentVolumeClaims, claimName, patch, { type: "merge" });
+  await client.delete(persistentVolumeClaims, claimName);
+  await t.createPod("user", user);
+  await s.pass(async () => (await t.events("user")).join().includes("is being deleted"));
+  expect(t.host.mounts.size).toBe(0);
+});

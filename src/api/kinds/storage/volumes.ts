@@ -30,3 +30,7 @@ export const attachmentName = async ({ driver, volumeHandle }: CsiVolume, nodeNa
 
 /** Returns SHA-256 as hexadecimal digits, as in the names and paths of CSI volumes. */
 export const csiDigest = async (text: string): Promise<string> => (await digestOf("SHA-256", text)).toHex();
+
+/** Returns the `mountOptions` that restrict access, and therefore must never be ignored. */
+export const mountRestrictionsOf = (options: readonly string[] = []): readonly string[] =>
+  options.flatMap((each) => each.split(",")).filter((each) => /^(ro|noexec|nosuid|nodev|nosymfollow)$/.test(each));

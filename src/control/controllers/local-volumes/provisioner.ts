@@ -8,6 +8,7 @@ import {
   isLocalVolume,
   localNodeOf,
   localVolumeDriver,
+  mountRestrictionsOf,
   newLocalVolume,
   snapshotGroup,
   storageBytes,
@@ -64,6 +65,8 @@ export const localVolumeProvisioner = defineController({
         if (storageClass?.provisioner !== localVolumeDriver || volumes.get(volumeNameOf(claim))) return undefined;
         if (!needsVolume(claim) || claim.metadata.deletionTimestamp) return undefined;
         if (claim.spec!.volumeMode === "Block") return refuse(claim, "local volumes cannot have volumeMode Block");
+        const [restriction] = mountRestrictionsOf(storageClass.mountOptions);
+        if (restriction) return refuse(claim, `local volumes do not support the mount option ${restriction}`);
         const source = claim.spec!.dataSourceRef && (await findSource(client, claim));
         if (typeof source === "string") return refuse(claim, source) ?? { requeueAfterMs: sourceRetryMs };
         const nodeName = source?.location.nodeName ?? claim.metadata.annotations?.[selectedNodeAnnotation];

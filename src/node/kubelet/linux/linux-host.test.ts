@@ -213,6 +213,7 @@ test.skipIf(cannotRun(noRoot))(
         .filter((line) => line.includes(path));
     expect(mounts()).toHaveLength(1);
     expect(mounts()[0]).toContain("tmpfs");
+    expect(await host.storage.mountOptionsOf(path)).toEqual(["rw", "relatime"]);
     expect(modeOf(path)).toBe("1777");
     expect(() => writeFileSync(join(path, "big"), new Uint8Array(2 * 1024 * 1024))).toThrow("ENOSPC");
     await host.removeTree(join(directory, "memory"));

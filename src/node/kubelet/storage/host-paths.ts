@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/volume/hostpath
  * @see k8s.io/kubernetes/pkg/volume/local
  */
-import { normalizeHostPath } from "#api/index.ts";
+import { mountRestrictionsOf, normalizeHostPath } from "#api/index.ts";
 import { isWithin, KeyedLock } from "#lib/base/index.ts";
 import type { PathGuard } from "./identity/path-guard.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
@@ -31,15 +31,25 @@ export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumeP
     const usage = async () => (isBlock ? undefined : host.fileSystem(path));
     // As upstream, `fsGroup` does not apply to a hostPath.
     if (hostPath) return { path, isResolved, readOnly, appliesFsGroup: false, usage };
+    const restrictions = mountRestrictionsOf(mountOptions);
+    if (!isBlock) await checkHostMount(path, restrictions);
     // Expansion is a no-op, because the administrator has already enlarged the storage.
     return {
       path,
       isResolved,
-      readOnly: readOnly || mountOptions.includes("ro"),
+      readOnly: readOnly || restrictions.includes("ro"),
       appliesFsGroup: !isBlock,
       usage,
       expand: async () => undefined,
     };
+  }
+
+  /** Containers inherit the options of the host's mount. The runtimes can add only `ro`. */
+  async function checkHostMount(path: string, restrictions: readonly string[]): Promise<void> {
+    const present = ["ro", ...(await host.storage.mountOptionsOf(path))];
+    const missing = restrictions.filter((each) => !present.includes(each)).join();
+    if (missing === "") return;
+    throw new Error(`${path} is not mounted with ${missing}; mount it that way on the host, or change mountOptions`);
   }
 
   /**

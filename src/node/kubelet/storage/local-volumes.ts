@@ -12,6 +12,7 @@ import {
   type LocalKind,
   localNodeOf,
   type LocalTransfer,
+  mountRestrictionsOf,
   storageBytes,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -334,6 +335,8 @@ export class LocalVolumes implements VolumePlugin {
     const volume = persistent!;
     const name = JSON.stringify(volume.metadata.name);
     if (volume.spec!.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
+    const [restriction] = mountRestrictionsOf(volume.spec!.mountOptions);
+    if (restriction) throw new Error(`local volumes do not support the mount option ${restriction}`);
     if (volume.metadata.annotations?.[localAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
     const owner = localNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);

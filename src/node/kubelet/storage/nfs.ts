@@ -1,4 +1,8 @@
-/** NFS volumes, inline and persistent. */
+/**
+ * NFS volumes, inline and persistent.
+ *
+ * @see k8s.io/kubernetes/pkg/volume/nfs
+ */
 import { mayUseLoopback } from "#api/index.ts";
 import { EgressRefusal, errorMessage } from "#lib/base/index.ts";
 import type { NFSVolumeSource } from "#api/types/core.v1.ts";

@@ -203,6 +203,9 @@ export class PodStorage {
     if (volume.ephemeral && !isControlledBy(claim, pod)) {
       throw new Error(`PVC ${name} was not created for the pod`);
     }
+    // Without the finalizer, the volume could be deleted under the pod.
+    if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes("kubernetes.io/pvc-protection"))
+      throw new Error(`PVC ${name} is being deleted`);
     if (claim.status?.phase !== "Bound") throw new Error(`PVC ${name} is not bound`);
     const found = await clientForPod(this.#options.client, pod.metadata.uid!)
       .get(resourceReferences.persistentVolumes, { name: claim.spec!.volumeName! })

@@ -34,6 +34,8 @@ export interface StorageHost {
   listHostPath(path: string): Promise<readonly string[]>;
   /** Returns false for a missing path. */
   isBlockDevice(path: string): Promise<boolean>;
+  /** Returns the options of the mount that holds the path. */
+  mountOptionsOf(path: string): Promise<readonly string[]>;
   /** Resolves a path, which need not exist, and lists the symlinks on the way. */
   tracePath(path: string): Promise<PathTrace>;
   /** Does nothing if `target` is a mount point. Never formats a device that has a signature of any kind. */

@@ -78,6 +78,7 @@ export function createStorageHost(
     resolveBelow: onPath("resolveBelow", "write"),
     setGroup: onPath("setGroup", "walk"),
     findMountSource,
+    mountOptionsOf: async (path) => (await locatePaths([path]))[0]!.mount?.options ?? [],
     async makeMountPoint(path) {
       if (!(await isMounted(path))) await mkdir(path, { recursive: true, mode: 0o750 });
     },
