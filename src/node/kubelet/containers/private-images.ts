@@ -2,6 +2,8 @@
  * Tracks images that were pulled with a pull secret (KEP-2535). Only pods with that secret may use the cached image.
  * Other pods must pull, so that the registry checks their access. Images without a record, such as public or manually
  * loaded ones, are open to all pods.
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/images/pullmanager
  */
 import * as v from "valibot";
 import { KeyedLock } from "#lib/base/index.ts";

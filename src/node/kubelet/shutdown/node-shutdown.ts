@@ -1,4 +1,8 @@
-/** Graceful node shutdown: takes the node out of service, and then stops its pods by priority (decision 0197). */
+/**
+ * Graceful node shutdown: takes the node out of service, and then stops its pods by priority (decision 0197).
+ *
+ * @see k8s.io/kubernetes/pkg/kubelet/nodeshutdown
+ */
 import { isOffline } from "#api/client/index.ts";
 import { isShutDown } from "#api/kubun/index.ts";
 import { sleep, within } from "#lib/base/index.ts";
