@@ -79,8 +79,10 @@ export class CertificateSources {
     return slot.credential;
   }
 
+  /** Throws until the bundles are known, because an empty list would erase the file of an optional projection. */
   trustBundles(): Iterable<ClusterTrustBundle> {
-    return this.#informers?.bundles.list() ?? [];
+    if (!this.#informers?.bundles.hasSynced) throw new Error("ClusterTrustBundles have not been listed yet");
+    return this.#informers.bundles.list();
   }
 
   forget(podUid: string): void {

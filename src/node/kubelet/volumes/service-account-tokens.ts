@@ -42,22 +42,29 @@ export class ServiceAccountTokens {
     const uid = pod.metadata.uid!;
     const tokens = this.#tokens.get(uid) ?? new Map<string, Token>();
     this.#tokens.set(uid, tokens);
+    let failure: VolumeError | undefined;
     let renewAtMs: number | undefined;
     for (const { name: volume, projected } of specOf(pod).volumes ?? []) {
       for (const { serviceAccountToken: projection } of projected?.sources ?? []) {
         if (!projection) continue;
         const key = tokenKey(projection);
-        let token = tokens.get(key);
-        if (!token || token.renewAtMs <= this.#options.world.clock.now()) {
-          token = await this.#request(pod, projection).catch((error: unknown) => {
-            const why = errorMessage(error);
-            throw new VolumeError(volume!, new Error(`failed to fetch token: ${why}`, { cause: error }));
-          });
-          tokens.set(key, token);
+        try {
+          let token = tokens.get(key);
+          if (!token || token.renewAtMs <= this.#options.world.clock.now()) {
+            token = await this.#request(pod, projection);
+            tokens.set(key, token);
+          }
+          renewAtMs = Math.min(renewAtMs ?? Number.POSITIVE_INFINITY, token.renewAtMs);
+        } catch (error) {
+          // Continue, so that one rejected audience does not let the pod's other tokens expire.
+          failure ??= new VolumeError(
+            volume!,
+            new Error(`failed to fetch token: ${errorMessage(error)}`, { cause: error }),
+          );
         }
-        renewAtMs = Math.min(renewAtMs ?? Number.POSITIVE_INFINITY, token.renewAtMs);
       }
     }
+    if (failure) throw failure;
     return renewAtMs;
   }
 

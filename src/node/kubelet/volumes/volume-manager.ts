@@ -7,7 +7,7 @@
 import { basename, dirname } from "node:path/posix";
 import type { Client } from "#api/client/index.ts";
 import { hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts";
-import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
+import type { Container, EmptyDirVolumeSource, HostPathVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
 import { untilAborted, type World } from "#lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
@@ -73,12 +73,16 @@ export interface VolumeManagerOptions {
   readonly admitHostPaths?: ((paths: readonly string[], signal: AbortSignal) => Promise<void>) | undefined;
 }
 
+const isCreatedOnDemand = ({ type }: HostPathVolumeSource): boolean => !type || type.endsWith("OrCreate");
+
 export function createVolumeManager(options: VolumeManagerOptions): VolumeManager {
   const { host, references, certificates, storage, views, paths: guard } = options;
   const tokens = new ServiceAccountTokens(options);
 
   /** The uids of the pods whose host paths have passed `admitHostPaths`. */
   const admitted = new Set<string>();
+  /** The names of the hostPath volumes that are set up, by pod UID. */
+  const preparedHostPaths = new Map<string, Set<string>>();
 
   /** Static pods are exempt, because they must start without the API. */
   async function admitOnce(pod: Pod, volume: Volume, paths: readonly string[], signal: AbortSignal): Promise<void> {
@@ -113,10 +117,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     // Image volumes are mounted by the runtime.
     if (volume.image) return;
     const path = directoryOf(pod, volume);
-    if (volume.hostPath) {
-      const resolved = await guard.resolve(path);
-      return host.prepareHostPath(resolved.path, volume.hostPath.type ?? "", resolved.isResolved);
-    }
+    if (volume.hostPath) return setUpHostPath(pod, volume);
     if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path, facts);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
@@ -126,6 +127,19 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     }
     const type = Object.keys(volume).find((key) => key !== "name") ?? "none";
     throw new Error(`volume type ${type} is not supported by this node`);
+  }
+
+  /** Runs once per volume. A refresh would create a directory in place of a socket whose daemon is restarting. */
+  async function setUpHostPath(pod: Pod, { name, hostPath }: Volume): Promise<void> {
+    const prepared = preparedHostPaths.getOrInsert(pod.metadata.uid!, new Set());
+    if (prepared.has(name)) return;
+    await prepareHostPath(hostPath!);
+    prepared.add(name);
+  }
+
+  async function prepareHostPath({ path, type = "" }: HostPathVolumeSource): Promise<void> {
+    const resolved = await guard.resolve(path);
+    await host.prepareHostPath(resolved.path, type, resolved.isResolved);
   }
 
   /** Sets the mode and group only on a new volume. After that, the containers control both. */
@@ -183,6 +197,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   }
 
   async function unmountStorage(podUid: string): Promise<void> {
+    preparedHostPaths.delete(podUid);
     guard.forget(podUid);
     await storage.tearDown(podUid);
     await views.remove(podUid);
@@ -252,6 +267,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         features,
         storage,
         async sourceOf(volume) {
+          // The path may have been removed since the pod's setup.
+          if (volume.hostPath && isCreatedOnDemand(volume.hostPath)) await prepareHostPath(volume.hostPath);
           const path = directoryOf(pod, volume);
           const persistent = storage.boundVolume(pod, volume.name!);
           return volume.hostPath || (persistent && hostPathOfVolume(persistent)) ? guard.resolve(path) : { path };
