@@ -1,6 +1,6 @@
 /** Tests CSI and NFS volumes with the kubelet on a simulated host. The test simulates the controllers. */
 import { expect, test } from "bun:test";
-import { affinityToNode, attachmentName } from "#api/index.ts";
+import { affinityToNode, attachmentName, detachingAnnotation } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { RpcError } from "#lib/grpc/index.ts";
 import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
@@ -79,6 +79,28 @@ test("a volume is reported, attached, staged once and published for each pod, an
   await s.remove("second");
   expect(driver.order).toEqual(["stage", "publish", "publish", "unpublish", "unpublish", "unstage"]);
   await s.pass(async () => (await s.inUse()).length === 0);
+});
+
+test("a volume is not mounted while the controller is about to detach it", async () => {
+  await using s = await start({ attachRequired: true });
+  await s.bind();
+  const name = await attachmentName(csi, nodeName);
+  await s.client.create(volumeAttachments, {
+    metadata: { name, annotations: { [detachingAnnotation]: "true" } },
+    spec: { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } },
+  });
+  await s.client.patch(volumeAttachments, { name }, { status: { attached: true } }, status);
+  await s.t.createPod("user", user);
+  await s.pass(async () => (await s.inUse()).length > 0);
+  const polls = new Set<Request>();
+  s.t.isLost = (request) => {
+    if (request.url.includes(name)) polls.add(request);
+    return false;
+  };
+  await s.pass(async () => polls.size > 2 || s.driver.order.length > 0);
+  expect(s.driver.order).toEqual([]);
+  await s.client.patch(volumeAttachments, { name }, { metadata: { annotations: null } }, { type: "merge" });
+  await s.t.untilPhase("user", "Running");
 });
 
 test("a pod stops waiting for its attachment when the CSIDriver no longer asks for one", async () => {

@@ -2,7 +2,7 @@
 import { digestOf } from "#lib/base/index.ts";
 import { parseQuantity, quantityValue } from "../../meta/quantity.ts";
 import type { CSIPersistentVolumeSource, PersistentVolume, PersistentVolumeClaim } from "../../types/core.v1.ts";
-import type { CSIDriver } from "../../types/storage.v1.ts";
+import type { CSIDriver, VolumeAttachment } from "../../types/storage.v1.ts";
 import { localVolumeDriver } from "./local-volumes.ts";
 
 /** Users can set a claim's `spec.volumeName` to any volume, so only `claimRef` proves the binding. */
@@ -34,3 +34,9 @@ export const csiDigest = async (text: string): Promise<string> => (await digestO
 /** Returns the `mountOptions` that restrict access, and therefore must never be ignored. */
 export const mountRestrictionsOf = (options: readonly string[] = []): readonly string[] =>
   options.flatMap((each) => each.split(",")).filter((each) => /^(ro|noexec|nosuid|nodev|nosymfollow)$/.test(each));
+
+/** Marks a VolumeAttachment that the controller is about to delete. A kubelet does not mount such a volume. */
+export const detachingAnnotation = "kubun.dev/detaching";
+
+export const isDetaching = ({ metadata }: VolumeAttachment): boolean =>
+  metadata.deletionTimestamp !== undefined || metadata.annotations?.[detachingAnnotation] !== undefined;

@@ -6,8 +6,10 @@
  */
 import {
   attachmentName,
+  detachingAnnotation,
   fenceAfterMs,
   isBoundTo,
+  isDetaching,
   isFenceable,
   keyOf,
   needsAttachment,
@@ -45,7 +47,7 @@ export const attachDetachController: ControllerDescriptor = {
   name: "attachdetach-controller",
   concurrency: 4,
   permissions: [
-    { apiGroups: ["storage.k8s.io"], resources: ["volumeattachments"], verbs: ["create", "delete"] },
+    { apiGroups: ["storage.k8s.io"], resources: ["volumeattachments"], verbs: ["create", "delete", "patch"] },
     { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
     { apiGroups: [""], resources: ["nodes/status"], verbs: ["patch"] },
     eventPermission,
@@ -162,6 +164,10 @@ class AttachDetach implements ControllerParts {
     const present = await this.#attachmentsOf(volumes);
     const wanted = [...new Set(users.map(({ pod }) => pod.spec!.nodeName!))];
     const plan = planAttachments({ wanted, present: [...present.keys()], isExclusive: volumes.some(isExclusive) });
+    for (const attachment of wanted.flatMap((node) => present.get(node) ?? [])) {
+      if (isDetaching(attachment) && !attachment.metadata.deletionTimestamp)
+        await this.#setDetaching(key, attachment, false);
+    }
     for (const nodeName of plan.attach) {
       await this.#attach(
         key,
@@ -226,10 +232,22 @@ class AttachDetach implements ControllerParts {
     const name = attachment.spec.nodeName;
     if (attachment.metadata.deletionTimestamp) return;
     if (!mayDetach({ node: this.#objects.nodes.get(name), ...facts })) return;
-    // Confirm with the API server. A kubelet reports a volume as in use before mounting it, but the informer may be
-    // stale.
+    // A kubelet reports the volume as in use and then reads the attachment. Marking the attachment and then reading
+    // the Node from the API server ensures that at least one side sees the other's write.
+    const { metadata } = await this.#setDetaching(facts.volume, attachment, true);
     const node = await ifFound(client.get(nodeResource, { name }));
-    if (mayDetach({ node, ...facts })) await deleteObject(client, volumeAttachments, attachment);
+    // A delayed request must not delete an attachment whose mark has been removed.
+    const preconditions = { uid: metadata.uid, resourceVersion: metadata.resourceVersion };
+    if (mayDetach({ node, ...facts })) await deleteObject(client, volumeAttachments, attachment, { preconditions });
+  }
+
+  async #setDetaching(key: string, { metadata }: VolumeAttachment, isSet: boolean): Promise<VolumeAttachment> {
+    const patch = { metadata: { uid: metadata.uid, annotations: { [detachingAnnotation]: isSet ? "true" : null } } };
+    const changed = await this.#context.client.patch(volumeAttachments, { name: metadata.name! }, patch, {
+      type: "merge",
+    });
+    this.#writes.wrote(key, changed.metadata.resourceVersion);
+    return changed;
   }
 
   /** Records an Event on each pending pod whose attachment state has changed. */

@@ -15,7 +15,15 @@
  * @see k8s.io/kubernetes/pkg/volume/csi
  */
 import { dirname } from "node:path/posix";
-import { attachmentName, csiDigest, isReason, needsAttachment, storageBytes, uniqueVolumeName } from "#api/index.ts";
+import {
+  attachmentName,
+  csiDigest,
+  isDetaching,
+  isReason,
+  needsAttachment,
+  storageBytes,
+  uniqueVolumeName,
+} from "#api/index.ts";
 import { type Client, clientForPod, ifFound, resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -239,7 +247,7 @@ export class CsiVolumes implements VolumePlugin {
       const object = await this.#objectOf(record.driverName, record.podUid);
       if (!needsAttachment(record.driverName, object)) return undefined;
       const { attached, attachmentMetadata = {}, attachError } = attachment?.status ?? {};
-      if (isReported && attached && !attachment?.metadata.deletionTimestamp) return attachmentMetadata;
+      if (isReported && attached && !isDetaching(attachment!)) return attachmentMetadata;
       if (
         !attached &&
         attachError?.errorCode === resourceExhausted &&
