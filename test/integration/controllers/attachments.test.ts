@@ -106,7 +106,7 @@ test("the successor of a pod with a ReadWriteOnce claim goes to another node onl
   await cluster.until(() => podNamed("successor")?.spec?.nodeName);
 });
 
-test("a shared volume is attached to all its nodes, and detached from a dead node that is deleted", async () => {
+test("a shared volume is attached to all its nodes, and detached from a dead node that is out of service", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const attached = attachedNodes(cluster);
@@ -119,7 +119,8 @@ test("a shared volume is attached to all its nodes, and detached from a dead nod
   await attached.become("n1", "n2");
   await client.delete(pods, { namespace: "default", name: "n1" }, { gracePeriodSeconds: 0 });
   await client.patch(nodes, { name: "n1" }, readiness(false), status);
-  await client.delete(nodes, { name: "n1" });
+  const taints = [{ key: "node.kubernetes.io/out-of-service", effect: "NoExecute" }];
+  await client.patch(nodes, { name: "n1" }, { spec: { taints } }, { type: "merge" });
   await attached.become("n2");
 });
 

@@ -33,7 +33,8 @@ test.each([
 });
 
 test.each([
-  { ready: "Unknown", unwantedForMs: 0, may: true },
+  { ready: "Unknown", unwantedForMs: 0, may: false },
+  { ready: "Unknown", unwantedForMs: unmountTimeoutMs, may: true },
   { ready: "True", unwantedForMs: 0, may: false },
   { ready: "True", unwantedForMs: unmountTimeoutMs, may: true },
 ])("a volume that a deleted node had mounted: %j", ({ ready, unwantedForMs, may }) => {

@@ -1,5 +1,5 @@
 /** Decides which nodes a volume is attached to and detached from. Pure. */
-import { findCondition, isConditionTrue } from "#api/index.ts";
+import { findCondition } from "#api/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { isOutOfService } from "../pod-gc/plan.ts";
 import { isPodTerminal } from "../shared/pods.ts";
@@ -65,8 +65,7 @@ export interface DetachFacts {
 
 /** Detaching a mounted volume can corrupt its file system, so a volume is never force-detached from a healthy node. */
 export function mayDetach({ node, deletedNode, volume, unwantedForMs, isFenced }: DetachFacts): boolean {
-  // Whoever deletes a Node that is not ready declares its machine dead.
-  const lastKnown = node ?? (isConditionTrue(deletedNode?.status?.conditions, "Ready") ? deletedNode : undefined);
+  const lastKnown = node ?? deletedNode;
   if (!lastKnown?.status?.volumesInUse?.includes(volume) || isOutOfService(lastKnown)) return true;
   const ready = node ? findCondition(node.status?.conditions, "Ready")?.status : "Unknown";
   // Use the short timeout only if the node has stopped reporting its status. A node that still reports is in contact
