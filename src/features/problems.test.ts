@@ -646,6 +646,22 @@ test("critical problems come first, and the newest Warning explains a state", ()
   ]);
 });
 
+test.each([
+  ["Never", 0, true, []],
+  ["OnFailure", 0, true, []],
+  ["Never", 0, false, ["PodNotReady"]],
+  ["Never", 1, true, ["PodNotReady"]],
+  ["Always", 0, true, ["PodNotReady"]],
+])(
+  "a pod with steps: restart policy %s, first exited with %d, second ready: %p",
+  (restartPolicy, exitCode, ready, codes) => {
+    const spec = { restartPolicy, containers: [{ name: "app" }, { name: "next" }] };
+    const task = pod("a", { state: { terminated: { exitCode } } }, { spec });
+    task.status.containerStatuses.push({ name: "next", ready, ...running });
+    expect(find({ pods: [task] })).toMatchObject(codes.map((code) => ({ code })));
+  },
+);
+
 test("a pod that initializes again after a reboot blames neither its probe nor its node", () => {
   const rebooted = pod("a", waiting("PodInitializing"));
   const message = "init container migrate is still running";

@@ -147,7 +147,7 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   }
   if (isConditionTrue(status?.conditions, "Ready")) return staleVolumeCause(pod, context);
   const since = unreadySince(pod);
-  if (!context.isOverdue(since)) return undefined;
+  if (!context.isOverdue(since) || isPartlyCompleted(pod)) return undefined;
   // After a reboot, the phase stays Running while the sandbox fails, init containers run again, or a volume is missing.
   const lacksSandbox = findCondition(status?.conditions, "PodReadyToStartContainers")?.status === "False";
   const reasons = new Set(status?.containerStatuses?.map(({ state }) => state?.waiting?.reason));
@@ -160,6 +160,17 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   const detail = warning?.message ?? (isInitializing ? describeInitialization(pod) : undefined);
   const container = code === "PodNotReady" ? checkedByCommand(pod) : undefined;
   return container ? { code: "HealthCheckFailing", since, detail, parameters: { container } } : { code, since, detail };
+}
+
+/**
+ * Reports whether the pod is unready only because some containers have completed. Tekton, for example, runs each step
+ * of a task in its own container.
+ */
+function isPartlyCompleted(pod: Pod): boolean {
+  const unready = pod.status?.containerStatuses?.filter(({ ready }) => !ready) ?? [];
+  return (
+    unready.length > 0 && unready.every((each) => each.state?.terminated?.exitCode === 0 && !mustKeepRunning(pod, each))
+  );
 }
 
 /** The `Initialized` condition stays true after a reboot, and then has no message. */
