@@ -2,6 +2,7 @@
  * The order of groups and versions in discovery. If two groups have a resource with the same name, `kubectl` uses the
  * first.
  */
+import type { ResourceDefinition } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
 export interface Priority {
@@ -54,6 +55,20 @@ const ownGroupPriority = 1;
 export const isBuiltInGroup = (group: string): boolean => Object.hasOwn(groups, group);
 export const groupPriority = (group: string): number =>
   groups[group] ?? (group === "kubun.dev" ? ownGroupPriority : custom.group);
+
+/** Resources of `scheduling.k8s.io` that kubun serves, but that upstream disables by default. */
+const gangSchedulingResources = new Set(["workloads", "podgroups"]);
+
+/**
+ * Returns the priorities of the locally served groups in discovery. `scheduling.k8s.io` ranks below CRDs if it would
+ * hide a CRD that it does not hide upstream, such as Kueue's `workloads`.
+ */
+export function discoveryPriorities(served: ReadonlyMap<string, readonly ResourceDefinition[]>): Map<string, number> {
+  const hidesCrd = [...served.values()].flat().some((each) => each.custom && gangSchedulingResources.has(each.plural));
+  const priorityOf = (group: string) =>
+    hidesCrd && group === "scheduling.k8s.io" ? custom.group - 1 : groupPriority(group);
+  return new Map([...served.keys()].map((group) => [group, priorityOf(group)]));
+}
 
 export function versionPriority(group: string, version: string): number {
   return isBuiltInGroup(group) ? (versions[`${group}/${version}`] ?? versionDefault) : custom.version;

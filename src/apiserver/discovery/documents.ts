@@ -1,7 +1,7 @@
 /** Builds discovery documents: the legacy one for each group version, and the aggregated one. Pure. */
 import { compareVersions, groupVersion, type ResourceDefinition, type Subresource } from "#api/index.ts";
 import type { APIGroup, APIGroupList, APIResource, APIResourceList, APIVersions } from "#api/types/meta.v1.ts";
-import { groupPriority, versionPriority, type Priority } from "../aggregation/priorities.ts";
+import { discoveryPriorities, versionPriority, type Priority } from "../aggregation/priorities.ts";
 import { storageVersionHash } from "./storage-version-hash.ts";
 import type { APIGroupDiscovery, APIResourceDiscovery } from "#api/types/apidiscovery.v2.ts";
 
@@ -70,7 +70,7 @@ interface GroupVersion {
 
 /** Returns the groups by priority, since kubectl takes the first group that has a resource of the given name. */
 function groupNames({ catalogue, remotes }: DiscoverySource, which: "core" | "groups"): readonly string[] {
-  const priorities = new Map([...catalogue.groups.keys()].map((group) => [group, groupPriority(group)]));
+  const priorities = discoveryPriorities(catalogue.groups);
   for (const { group, priority } of remotes) {
     priorities.set(group, Math.max(priority.group, priorities.get(group) ?? 0));
   }

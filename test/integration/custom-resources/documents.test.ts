@@ -211,3 +211,16 @@ test("an installed group comes before that of kubun, so kubectl takes its kind f
   await eventually("the kinds of kubun", async () => (await names()).includes("kubun.dev"));
   expect((await names()).slice(-2)).toEqual(["velero.io", "kubun.dev"]);
 });
+
+test("kubectl resolves `workloads` to Kueue's CRD, as it does where the built-in kind is disabled", async () => {
+  const order = async () =>
+    (await cluster.api.call("GET", "/apis")).body.groups
+      .map(({ name }: Schema) => name)
+      .filter((name: string) => /^(scheduling|node|kueue)\./.test(name));
+  expect(await order()).toEqual(["scheduling.k8s.io", "node.k8s.io"]);
+  await define(
+    cluster,
+    definition("kueue.x-k8s.io", [version("v1", anything)], { names: { plural: "workloads", kind: "Workload" } }),
+  );
+  expect(await order()).toEqual(["node.k8s.io", "kueue.x-k8s.io", "scheduling.k8s.io"]);
+});
