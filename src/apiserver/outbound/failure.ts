@@ -45,6 +45,10 @@ export function neverConnected(error: unknown): boolean {
   return ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"].includes(String((error as { readonly code?: unknown }).code));
 }
 
+export function isConnectionReset(error: unknown): boolean {
+  return error instanceof Error && (("code" in error && error.code === "ECONNRESET") || isConnectionReset(error.cause));
+}
+
 /** Returns the message of upstream's client for an error status. `text` is the response body. */
 export function describeStatus(code: number, text: string): string {
   const known = statusTexts[code];

@@ -1,6 +1,7 @@
 /** Calls token and access review webhooks at the address in a kubeconfig. */
 import { type World, sleep } from "#lib/base/index.ts";
 import type { ReviewServer } from "../access-settings.ts";
+import { isConnectionReset } from "./failure.ts";
 import type { Transport } from "./http-transport.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
 import { atUrl } from "./target.ts";
@@ -51,7 +52,7 @@ function requestOf({ url, trust, serverName, token }: ReviewServer, review: obje
   };
 }
 
-/** Retries on 429 and 5xx, which may be transient. */
+/** Retries on 429, 5xx and connection resets, which may be transient. */
 async function sendAgain(
   world: World,
   transport: Transport,
@@ -62,9 +63,14 @@ async function sendAgain(
   const endMs = clock.monotonicMs() + timeoutMs;
   let pauseMs = firstPauseMs;
   for (let tries = 1; ; tries++) {
-    const answer = await sendBuffered(world, transport, { ...request, timeoutMs: endMs - clock.monotonicMs() });
-    const isFinal = answer.status !== 429 && answer.status < 500;
-    if (isFinal || tries === triesMax || clock.monotonicMs() + pauseMs >= endMs) return answer;
+    const isLastTry = () => tries === triesMax || clock.monotonicMs() + pauseMs >= endMs;
+    try {
+      const answer = await sendBuffered(world, transport, { ...request, timeoutMs: endMs - clock.monotonicMs() });
+      const isFinal = answer.status !== 429 && answer.status < 500;
+      if (isFinal || isLastTry()) return answer;
+    } catch (error) {
+      if (!isConnectionReset(error) || isLastTry()) throw error;
+    }
     await sleep(clock, pauseMs);
     pauseMs *= pauseFactor;
   }
