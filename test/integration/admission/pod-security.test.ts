@@ -222,3 +222,9 @@ test("a stricter level does not warn about pods of an exempt RuntimeClass", asyn
     }),
   ).toEqual(silent);
 });
+
+test("a pod that has outlived its namespace gets no new containers, but can lose its finalizers", async () => {
+  const update = { stored: [], old: hostPod };
+  expect((await check({ ...update, subresource: "ephemeralcontainers" })).verdict).toStartWith("404");
+  expect((await check(update)).verdict).toBe(admitted);
+});

@@ -4,10 +4,10 @@
  *
  * @see k8s.io/pod-security-admission/admission
  */
-import { forbidden, invalid, type KubeObject } from "#api/index.ts";
+import { forbidden, invalid, type KubeObject, notFound } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
-import { equalJson, lookupTable } from "#lib/base/index.ts";
+import { type DeepReadonly, equalJson, lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { SubjectPod } from "./checks.ts";
 import { type Exemptions, noConfiguration, readConfiguration } from "./configuration.ts";
@@ -60,7 +60,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       if (pod?.spec === undefined) return;
       const exemption = exemptionOf(exemptions, request, pod.spec);
       if (exemption !== undefined) request.client?.annotate(`${annotationPrefix}exempt`, exemption);
-      else if (isPod) checkPod(request, await policyFor(request));
+      else if (isPod) checkPod(request, await context.namespace(request.namespace), defaults);
       else report(request, { metadata: pod.metadata ?? {}, spec: pod.spec }, await policyFor(request));
     },
   };
@@ -79,10 +79,14 @@ function exemptionOf(
   return runtimeClassName !== undefined && runtimeClasses.includes(runtimeClassName) ? "runtimeClass" : undefined;
 }
 
-function checkPod(request: AdmissionRequest, policy: NamespacePolicy): void {
+function checkPod(request: AdmissionRequest, namespace: DeepReadonly<KubeObject> | undefined, defaults: Modes): void {
   const { definition, name, object, old } = request;
-  const { enforce } = policy.modes;
   if (old !== undefined && !needsCheck(request)) return;
+  // A pod can outlive a namespace whose finalizers were removed. Its level is then unknown.
+  if (old !== undefined && namespace === undefined)
+    throw notFound({ group: "", resource: "namespaces" }, request.namespace);
+  const policy = policyOf(namespace?.metadata.labels, defaults);
+  const { enforce } = policy.modes;
   const pod = subjectOf(object as Pod);
   if (pod === undefined) return;
   const wrong = violations(pod, enforce);
