@@ -278,3 +278,9 @@ test("the delay outlasts a pod that was deleted", () => {
 test("a pod whose containers never ran has finished when it became unready", () => {
   expect(finishedAtMs(testPod("a", { phase: "Failed", readySinceMs: startMs + second }))).toBe(startMs + second);
 });
+
+test("after a work queue's first success, lowering the parallelism stops no pods", () => {
+  const play = new Play({ completions: undefined, parallelism: 3 }).settle().end("Succeeded", ["p0"]);
+  play.job.spec!.parallelism = 1;
+  expect(play.settle().active).toEqual(["p1", "p2"]);
+});

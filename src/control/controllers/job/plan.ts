@@ -99,8 +99,9 @@ function planPods(facts: JobFacts, count: Count, failures: RecentFailures): Pods
   const active = pods.filter(isPodActive);
   const { parallelism = 1, completions, suspend } = job.spec ?? {};
   if (suspend) return { create: [], deleteUncounted: active.slice(0, burst) };
-  const left =
-    completions === undefined ? (count.succeeded > 0 ? active.length : parallelism) : completions - count.succeeded;
+  // After a work queue's first success, the other pods finish their items.
+  if (completions === undefined && count.succeeded > 0) return { create: [], deleteUncounted: [] };
+  const left = completions === undefined ? parallelism : completions - count.succeeded;
   const wanted = Math.max(0, Math.min(parallelism, left));
   const surplus = surplusOf(job, active, wanted);
   if (surplus.length > 0) return { create: [], deleteUncounted: surplus.slice(0, burst) };
