@@ -87,7 +87,8 @@ export const deviceTaintController = defineController({
         if (atMs > nowMs) return { requeueAfterMs: atMs - nowMs };
         for (const { name, uid } of claim.status?.reservedFor ?? []) {
           const pod = pods.get(`${claim.metadata.namespace}/${name}`);
-          if (pod?.metadata.uid === uid && isPodActive(pod!)) await evict(key, pod!);
+          // A pod that is not bound yet may still get another device.
+          if (pod?.spec?.nodeName && pod.metadata.uid === uid && isPodActive(pod)) await evict(key, pod);
         }
         return undefined;
       },
