@@ -1,5 +1,5 @@
 /** The status of a node after other clients have changed it. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
@@ -115,4 +115,20 @@ test("a node whose registration is refused backs off", async () => {
   for (let second = 0; second < 600; second++) await world.advance(1000);
   agent.stop();
   expect(requests).toBeWithin(30, 200);
+});
+
+test("extended resources survive a restart, but not the loss of the data directory", async () => {
+  await using t = await startKubelet();
+  const { nodes } = resourceReferences;
+  const name = { name: nodeName };
+  const statusWith = (amount: string) => ({
+    capacity: { "example.com/gpu": amount },
+    allocatable: { "example.com/gpu": amount },
+  });
+  await t.client.patch(nodes, name, { status: statusWith("4") }, { type: "merge", subresource: "status" });
+  await t.restart();
+  expect((await t.client.get(nodes, name)).status).toMatchObject(statusWith("4"));
+  spyOn(t.host, "list").mockResolvedValue([]);
+  await t.restart();
+  expect((await t.client.get(nodes, name)).status).toMatchObject(statusWith("0"));
 });

@@ -1,6 +1,7 @@
 /** Facts about the host and the runtime, which the kubelet reads once at startup. */
+import { basename } from "node:path/posix";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
-import type { KubeletBase } from "../base.ts";
+import { type KubeletBase, podsDirectoryOf } from "../base.ts";
 import type { Machine } from "../host.ts";
 import type { KubeletOptions } from "../options.ts";
 import { hugePageCapacity } from "./huge-pages.ts";
@@ -11,6 +12,8 @@ export interface HostInfo {
   readonly runtimeVersion: RuntimeVersion;
   readonly podPidsLimit: number;
   readonly pidCapacity: number;
+  /** Whether no kubelet has used this data directory before. */
+  readonly isFirstStart: boolean;
 }
 
 const defaultMaxPods = 110;
@@ -24,10 +27,14 @@ export async function readHostInfo(
   await runtime.start();
   const capacity = settings.capacity ?? capacityOf(machine, settings.maxPods ?? defaultMaxPods);
   await host.makeDirectory(directory, 0o700);
+  const podsDirectory = podsDirectoryOf(directory);
+  const isFirstStart = !(await host.list(directory)).includes(basename(podsDirectory));
+  // A full disk must not prevent startup.
+  if (isFirstStart) await host.makeDirectory(podsDirectory, 0o755).catch(() => undefined);
   const { supplies } = await runtime.nodeStats(directory);
   const pidCapacity = supplies["pid.available"]?.capacity ?? 0;
   const podPidsLimit = settings.podPidsLimit ?? Math.floor(pidCapacity / 2);
-  return { machine, capacity, podPidsLimit, pidCapacity, runtimeVersion: await runtime.version() };
+  return { machine, capacity, podPidsLimit, pidCapacity, isFirstStart, runtimeVersion: await runtime.version() };
 }
 
 const capacityOf = (

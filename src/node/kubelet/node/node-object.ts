@@ -7,7 +7,14 @@ import { isReason, semanticallyEqual } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
-import { newNode, type NodeFacts, nodeLabels, nodeStatus, significantNodeStatus } from "./node-status.ts";
+import {
+  newNode,
+  type NodeFacts,
+  nodeLabels,
+  nodeStatus,
+  significantNodeStatus,
+  withZeroExtendedResources,
+} from "./node-status.ts";
 
 export interface NodeObjectOptions {
   readonly world: World;
@@ -15,6 +22,8 @@ export interface NodeObjectOptions {
   readonly facts: () => Promise<NodeFacts>;
   /** Interval at which an unchanged status is rewritten. */
   readonly statusPeriodMs: number;
+  /** Resets the extended resources of an existing Node, because a reinstalled host may lack their devices or plugins. */
+  readonly isFirstStart?: boolean;
 }
 
 const registerAttemptsMax = 5;
@@ -24,6 +33,7 @@ export class NodeObject {
   #node: Node | undefined;
   #writtenMs = Number.NEGATIVE_INFINITY;
   #isStale = false;
+  #hasRegistered = false;
 
   constructor(options: NodeObjectOptions) {
     this.#options = options;
@@ -50,6 +60,7 @@ export class NodeObject {
     for (let attempt = 1; !(await this.writeStatus(facts)); attempt++) {
       if (attempt === registerAttemptsMax) throw new Error("other clients keep changing the Node");
     }
+    this.#hasRegistered = true;
   }
 
   async #writeLabels({ metadata }: Node, facts: NodeFacts): Promise<void> {
@@ -63,11 +74,12 @@ export class NodeObject {
 
   /** Returns false on a conflict. The object has then been re-read, and the caller should retry. */
   async writeStatus(given?: NodeFacts): Promise<boolean> {
-    const { world, client, statusPeriodMs } = this.#options;
+    const { world, client, statusPeriodMs, isFirstStart } = this.#options;
     const facts = given ?? (await this.#options.facts());
     if (this.#isStale) await this.#read(facts);
     const node = this.#node!;
-    const status = nodeStatus(facts, node.status, world.clock.now());
+    const previous = isFirstStart && !this.#hasRegistered ? withZeroExtendedResources(node.status) : node.status;
+    const status = nodeStatus(facts, previous, world.clock.now());
     const isDue = world.clock.monotonicMs() - this.#writtenMs >= statusPeriodMs;
     const isSame = semanticallyEqual(significantNodeStatus(node.status), significantNodeStatus(status));
     if (isSame && !isDue) return true;

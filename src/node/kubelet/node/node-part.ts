@@ -106,6 +106,7 @@ export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: 
     client,
     statusPeriodMs,
     instance: settings.instance,
+    isFirstStart: hostInfo.isFirstStart,
     leasePeriodMs: settings.leasePeriodMs ?? defaultLeasePeriodMs,
     leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
     isLeaseOnly: () => settings.isLeaseOnly === true && !state.hasFences(),

@@ -94,6 +94,13 @@ export function allocatableOf({ capacity = {}, allocatable = {} }: NodeStatus = 
   ]);
 }
 
+export function withZeroExtendedResources(status: NodeStatus = {}): NodeStatus {
+  const zeros = Object.keys(status.capacity ?? {})
+    .filter(isExtendedResource)
+    .map((name) => [name, "0"]);
+  return { ...status, capacity: { ...status.capacity, ...Object.fromEntries(zeros) } };
+}
+
 function imagesOf(images: readonly ImageStatus[]): ContainerImage[] {
   return [...images]
     .sort((a, b) => b.sizeBytes - a.sizeBytes || (a.id < b.id ? -1 : 1))
