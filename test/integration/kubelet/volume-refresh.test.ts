@@ -60,3 +60,36 @@ test("a failed token request does not block the pod's other tokens", async () =>
   await t.eventually(async () => (await t.events("p")).some((line) => line.startsWith("FailedMount")));
   expect(contentOf(t, "api")).not.toBe("");
 });
+
+test("a restarted kubelet does not create an untyped host path under a running pod", async () => {
+  await using t = await startKubelet();
+  await t.createPod("p", {
+    volumes: [
+      { name: "socket", hostPath: { path: "/run/daemon.sock" } },
+      { name: "typed", hostPath: { path: "/data", type: "Directory" } },
+    ],
+  });
+  await t.until("p", isReady);
+  const prepare = spyOn(t.host, "prepareHostPath");
+  await t.restart();
+  await t.until("p", () => prepare.mock.calls.length > 0);
+  expect(prepare.mock.calls[0]![0]).toBe("/data");
+});
+
+test("a volume that no container mounts needs no token or trust bundle", async () => {
+  await using t = await startKubelet();
+  t.isLost = ({ url }) => url.includes("/token") || url.includes("clustertrustbundles");
+  const sources = [{ serviceAccountToken: { path: "token" } }, { clusterTrustBundle: { name: "ca", path: "ca" } }];
+  await t.createPod("p", {
+    automountServiceAccountToken: false,
+    containers: [{ name: "app", image: "app" }],
+    volumes: [{ name: "v", projected: { sources } }],
+  });
+  await t.until("p", isReady);
+});
+
+test("a pull secret with an invalid name does not block the pod", async () => {
+  await using t = await startKubelet();
+  await t.createPod("p", { imagePullSecrets: [{ name: "one,two" }, { name: "name=one" }, { name: "shop/one" }] });
+  await t.until("p", isReady);
+});

@@ -9,7 +9,7 @@ import type { Pod, PodCertificateProjection } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { createKeyRequest } from "#lib/pki/index.ts";
 import type { KubeletEvents } from "../events.ts";
-import { specOf } from "../pod/pod-spec.ts";
+import { specOf, usedVolumesOf } from "../pod/pod-spec.ts";
 
 export interface CertificateSourcesOptions {
   readonly world: World;
@@ -59,7 +59,7 @@ export class CertificateSources {
 
   /** Collects issued certificates, and makes the requests that are due. Returns the time of the next call, if any. */
   async renew(pod: Pod): Promise<number | undefined> {
-    const sources = (specOf(pod).volumes ?? []).flatMap(({ projected }) => projected?.sources ?? []);
+    const sources = usedVolumesOf(pod).flatMap(({ projected }) => projected?.sources ?? []);
     if (!sources.some((each) => each.podCertificate ?? each.clusterTrustBundle)) return undefined;
     const slots = this.#pods.getOrInsertComputed(pod.metadata.uid!, () => new Map());
     await this.#watch();

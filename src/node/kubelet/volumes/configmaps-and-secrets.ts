@@ -1,5 +1,5 @@
 /** Finds the ConfigMaps, Secrets and claims that this node's pods refer to, and caches exactly those. */
-import type { KubeObject } from "#api/index.ts";
+import { escapeFieldValue, type KubeObject } from "#api/index.ts";
 import type { ConfigMap, PersistentVolumeClaim, Pod, Secret } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
@@ -80,7 +80,9 @@ export function createReferenceCache(options: {
   const keyText = ({ kind, namespace, name }: ObjectReferenceKey) => `${kind}/${namespace}/${name}`;
 
   function begin(key: ObjectReferenceKey): WatchedObject {
-    const selection = { world, client, namespace: key.namespace, fieldSelector: `metadata.name=${key.name}` };
+    // Validation accepts any name for a pull secret or a volume's source.
+    const fieldSelector = `metadata.name=${escapeFieldValue(key.name)}`;
+    const selection = { world, client, namespace: key.namespace, fieldSelector };
     const informer = createInformer<KubeObject>({ ...selection, resource: watchedKinds[key.kind] });
     const entry: WatchedObject = { informer, pods: new Set() };
     informer.subscribe(() => {

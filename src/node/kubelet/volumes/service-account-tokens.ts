@@ -8,7 +8,7 @@ import { type Client, clientForPod, resourceReferences } from "#api/client/index
 import type { TokenRequest, TokenRequestStatus } from "#api/types/authentication.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
-import { specOf } from "../pod/pod-spec.ts";
+import { specOf, usedVolumesOf } from "../pod/pod-spec.ts";
 import { tokenKey } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";
 
@@ -44,7 +44,7 @@ export class ServiceAccountTokens {
     this.#tokens.set(uid, tokens);
     let failure: VolumeError | undefined;
     let renewAtMs: number | undefined;
-    for (const { name: volume, projected } of specOf(pod).volumes ?? []) {
+    for (const { name: volume, projected } of usedVolumesOf(pod)) {
       for (const { serviceAccountToken: projection } of projected?.sources ?? []) {
         if (!projection) continue;
         const key = tokenKey(projection);
@@ -80,7 +80,7 @@ export class ServiceAccountTokens {
   /** Makes the tokens that another key has signed due. Returns whether the pod's volumes may still have such a token. */
   expire(pod: Pod, keyId: string): boolean {
     const known = this.#tokens.get(pod.metadata.uid!);
-    const tokens = (specOf(pod).volumes ?? [])
+    const tokens = usedVolumesOf(pod)
       .flatMap(({ projected }) => projected?.sources ?? [])
       .flatMap(({ serviceAccountToken: projection }) => (projection ? [known?.get(tokenKey(projection))] : []));
     const outdated = tokens.filter((token) => token !== undefined).filter(({ text }) => tokenKeyIdOf(text) !== keyId);

@@ -75,6 +75,13 @@ export interface VolumeManagerOptions {
 
 const isCreatedOnDemand = ({ type }: HostPathVolumeSource): boolean => !type || type.endsWith("OrCreate");
 
+/** A static pod has no status when the kubelet starts. */
+const mayHaveContainers = (pod: Pod): boolean =>
+  isStaticPod(pod) ||
+  [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])].some(
+    ({ containerID }) => containerID,
+  );
+
 export function createVolumeManager(options: VolumeManagerOptions): VolumeManager {
   const { host, references, certificates, storage, views, paths: guard } = options;
   const tokens = new ServiceAccountTokens(options);
@@ -131,6 +138,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 
   /** Runs once per volume. A refresh would create a directory in place of a socket whose daemon is restarting. */
   async function setUpHostPath(pod: Pod, { name, hostPath }: Volume): Promise<void> {
+    // After a kubelet restart, an untyped path is left to the next container start, for the same reason.
+    if (!hostPath!.type && mayHaveContainers(pod)) return;
     const prepared = preparedHostPaths.getOrInsert(pod.metadata.uid!, new Set());
     if (prepared.has(name)) return;
     await prepareHostPath(hostPath!);
