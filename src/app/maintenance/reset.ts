@@ -5,6 +5,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, rmSync 
 import { join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#features/autoscaler/controllers/providers/index.ts";
+import { unpinSourceAddress } from "#features/ingress/app/source-address.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { createSystemWorld, readJsonFile, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
@@ -175,7 +176,11 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
     await dataplane.destroy();
     if (dataplane.name === "nftables") new NftPacketCounters(dataplane.family).replace(new Map());
   }
-  if (dataplanes[0]?.name === "nftables") for (const cidr of cidrsOf(podCidr)) new DestinationLog(cidr).destroy();
+  if (dataplanes[0]?.name !== "nftables") return;
+  for (const cidr of cidrsOf(podCidr)) {
+    new DestinationLog(cidr).destroy();
+    unpinSourceAddress(cidr);
+  }
 }
 
 async function destroyContainers(runtime: RuntimeName, paths: DataPaths): Promise<void> {

@@ -80,7 +80,17 @@ export const storeUdpPort = (options: {
     if (options.hasChecksum) writer.attributeU32be(6, 1).attributeU32be(7, 6);
   });
 
-const metaKeys = { mark: 3, iif: 4, oif: 5, iifname: 6, oifname: 7, nfproto: 15, l4proto: 16, iifkind: 26 } as const;
+const metaKeys = {
+  mark: 3,
+  iif: 4,
+  oif: 5,
+  iifname: 6,
+  oifname: 7,
+  skuid: 10,
+  nfproto: 15,
+  l4proto: 16,
+  iifkind: 26,
+} as const;
 
 export const loadMeta = (key: keyof typeof metaKeys, into: number): Expression =>
   expression("meta", (writer) => {

@@ -6,18 +6,20 @@ import { type Client, createInformerSet, resourceReferences } from "#api/client/
 import { nodeAccess } from "#app/common/node.ts";
 import { startSubprocess, subprocesses, subprocessHealth } from "#app/common/subprocesses.ts";
 import { defineHostComponent, started } from "#app/components/component.ts";
-import { hasIngress } from "#app/config/features.ts";
+import { hasIngress, hasRealPods } from "#app/config/features.ts";
 import { proxyBindAddress } from "#app/config/network/addresses.ts";
 import { portUser } from "#app/config/network/cluster-ports.ts";
 import type { NodeConfig } from "#app/config/node-config.ts";
 import { checkPort } from "#app/preflight/check-port.ts";
 import type { AgentMethods } from "#app/subprocesses/protocol.ts";
-import type { World } from "#lib/base/index.ts";
+import { cidrsOf, type World } from "#lib/base/index.ts";
 import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
+import { probeNftables } from "#node/proxy/io.ts";
 import { gatewayResources } from "../api/kinds/gateway-api.ts";
 import { isServedGateway, servedIngresses } from "../api/routing/index.ts";
 import { openRelay } from "./relay.ts";
+import { pinSourceAddress } from "./source-address.ts";
 
 export const ingressProcess = defineHostComponent({
   name: "ingress",
@@ -32,6 +34,10 @@ export const ingressProcess = defineHostComponent({
       : waitForFirstRoute(world, access.proxyClient(), subprocesses.offlineMode, signal),
   async start({ world, config, subprocesses, access }, lifecycle) {
     await using stack = new AsyncDisposableStack();
+    if (hasRealPods(config)) {
+      const podCidrs = cidrsOf(config.podCidr).filter(({ family }) => probeNftables(family) === undefined);
+      stack.defer(pinSourceAddress(world, podCidrs));
+    }
     const relay = stack.use(openRelay(await access.proxyTransport()));
     const accessLog = openAccessLog(world, config);
     stack.defer(() => accessLog?.close());

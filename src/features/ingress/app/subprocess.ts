@@ -21,12 +21,11 @@ import { hostClaims } from "../api/kinds/host-claim.ts";
 import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, watchWith } from "../proxy/index.ts";
 import { acceptConnections, machineParts } from "../proxy/io.ts";
 import { OpenPorts } from "./open-ports.ts";
+import { proxyId } from "./proxy-user.ts";
 import { type IngressState, proofFor, serveIngressSocket } from "./state-socket.ts";
 
 const ingressSetup = defineSlot<IngressSetup>("the setup of the HTTP proxy");
 
-/** UID and GID of the proxy. Debian, Red Hat and systemd do not assign this number. */
-const proxyId = 60_800;
 /** Time for downloads and WebSockets to finish after a new proxy has taken over. */
 const finishMsMax = 3_600_000;
 const gatewaysMsMax = 5_000;
