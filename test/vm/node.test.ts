@@ -282,7 +282,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
       find /run/kubun -mindepth 1 ! -name 'network-*.lock'
       grep kubun /proc/mounts || true
       ip -oneline address | grep -e ' 10.4[23].' -e kub || true
-      busybox pidof agent httpd sleep pause monitor || true`);
+      busybox pidof agent kubelet httpd sleep pause monitor || true`);
     expect(traces).toBe("");
   });
 });

@@ -2,7 +2,7 @@
 import { openSync } from "node:fs";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
-import { isInFinalKill, processControl, systemCall } from "#lib/linux/io.ts";
+import { isInFinalKill, processControl, setProcessName, systemCall } from "#lib/linux/io.ts";
 import { Channel } from "#lib/rpc/index.ts";
 import type { Environment } from "../components/component.ts";
 import { handleUncaughtErrors } from "../components/escaped-errors.ts";
@@ -38,6 +38,8 @@ export async function runSubprocess([name = ""]: readonly string[]): Promise<voi
   // Kill the kubelet when the agent dies, because an orphaned kubelet would conflict with the next agent's kubelet. The
   // other subprocesses outlive the agent, and stop their conflicting components themselves.
   if (name === "kubelet") processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
+  // Istio's nftables backend finds the kubelet by this name, to learn which user sends the probes.
+  if (name === "kubelet") setProcessName(name);
   process.on("disconnect", exit);
   // Ctrl-C reaches every process in the terminal, but only the agent should react to it.
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => undefined);

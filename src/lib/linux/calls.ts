@@ -13,6 +13,7 @@ import {
   MOVE_MOUNT_F_EMPTY_PATH,
   O,
   OPEN_TREE_CLONE,
+  PR,
   RESOLVE,
   TIOCGPTPEER,
   TIOCSPTLCK,
@@ -249,6 +250,13 @@ export function reapChild(): { readonly pid: number; readonly status: number } |
 
 export function processControl(option: number, value: number): void {
   systemCall("prctl", `prctl ${option}`, option, value, 0, 0, 0);
+}
+
+/** Sets the name in `/proc/PID/comm`. Call it on the main thread. */
+export function setProcessName(name: string): void {
+  const arena = new Arena();
+  systemCall("prctl", "set the process name", PR.SET_NAME, arena.string(name), 0, 0, 0);
+  arena.release();
 }
 
 export function changeRoot(path: string): void {

@@ -3,6 +3,7 @@
  * on the node assigns. These tests install such a rule, and check that no client's request arrives from that address.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
 import { ipFamilies, joinHostPort } from "#lib/base/index.ts";
 import { NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { mustRun } from "#scripts/run.ts";
@@ -35,6 +36,14 @@ describe.skipIf(cannotRun(skipReason))("a service mesh that exempts the node's s
   });
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  test("the kubelet can be found by its process name", () => {
+    const { pid } = cluster.agent!;
+    const read = (path: string) => readFileSync(`/proc/${path}`, "utf8").trim();
+    const children = read(`${pid}/task/${pid}/children`).split(" ");
+    const named = children.filter((child) => read(`${child}/comm`) === "kubelet");
+    expect(named.map((child) => read(`${child}/cmdline`))).toEqual([expect.stringContaining("kubelet")]);
+  });
 
   describe.each([...ipFamilies])("over %s", (family) => {
     const { iptables, gateway, exempt } = networks[family];
