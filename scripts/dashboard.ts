@@ -29,7 +29,7 @@ export async function buildDashboard(): Promise<WebAssets> {
     COMPOSE_ENGINE: JSON.stringify(assets + compose.entry),
   };
   const [page, styles] = await Promise.all([
-    bundle("dashboard/browser/main.tsx", { splitting: true, define }),
+    bundle("../cmd/dashboard/main.tsx", { splitting: true, define }),
     bundle("dashboard/browser/styles/index.css"),
   ]);
   const files = [worker, compose, page, styles].flatMap((each) =>

@@ -50,7 +50,7 @@ async function applyChanges(): Promise<void> {
   changed.clear();
   if (paths.length === 0) return;
   const restartsNode = paths.some(
-    (path) => !/^src\/((dashboard|playground)\/browser|features\/[^/]+\/ui)\//.test(path),
+    (path) => !/^(cmd\/(dashboard|playground)|src\/((dashboard|playground)\/browser|features\/[^/]+\/ui))\//.test(path),
   );
   console.log(`\n${paths[0]} changed. ${restartsNode ? "Restarting the node" : "Bundling the dashboard"} …`);
   await update({ restartsNode });

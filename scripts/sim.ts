@@ -2,6 +2,7 @@
 import { parseArgs } from "node:util";
 import { simulate } from "#cli/commands/other/sim/run.ts";
 import { processIo } from "#cli/system/process-io.ts";
+import { loadSimulation } from "#cmd/agent/composition.ts";
 
 const { values } = parseArgs({
   options: {
@@ -27,6 +28,7 @@ if (wrong !== undefined) {
 }
 process.exitCode = await simulate(
   processIo(),
+  loadSimulation,
   { ...flags, ...Object.fromEntries(numbers) },
   {
     self: [process.execPath, import.meta.path],

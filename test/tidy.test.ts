@@ -183,6 +183,7 @@ const layers: Record<string, readonly string[]> = {
   ],
   "lab/cluster-sim": ["lab/library", "lab/sim", "api", "lib/base"],
   "lab/bench": [
+    "app",
     "lab/hollow",
     "control/controllers",
     "control/scheduler",
@@ -280,25 +281,6 @@ const places: Record<string, Place> = {
   ui: { host: "dashboard", imports: ["api", "problems"] },
 };
 
-/**
- * The entry points, as globs below src/. Besides features, only these may import the lists in `src/features/*.ts` or a
- * feature itself.
- */
-const entryPoints: readonly string[] = [
-  // The lists of components, and the options with which the agent starts the API server, controllers and subprocesses.
-  "app/{server,worker,leader}.ts",
-  "app/{envtest,server}/**/{api-server,audit,offline-start,pod-cidr}.ts",
-  "app/leader/controllers.ts",
-  "app/subprocesses/{entry,kubelet/index,kubelet/kubelet,services/proxy}.ts",
-  // A feature validates a flag, and cleans up in `agent reset`.
-  "app/{config/config,maintenance/reset}.ts",
-  "cli/program.ts",
-  "dashboard/browser/{components/problems,object/shared,pages/overview,pages/page-at}.tsx",
-  "dashboard/browser/{object/views,shell/destinations,state/problems}.ts",
-  "dashboard/languages/{en,ko}.ts",
-  "lab/{bench/control-plane,library/machine/routing}.ts",
-];
-
 /** The directories in src/app. Each may import only those above it. Files directly in src/app come last. */
 const appFolders: readonly string[] = [
   "config",
@@ -385,7 +367,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
   "node/runtime/{apparmor,node-stats,pinned-mounts,read-record,seccomp-profile,stopping}.ts",
-  "playground/{browser/**,cluster-worker.ts}",
+  "playground/browser/**",
   "store/cluster-snapshot/location.ts",
   "store/etcd/snapshot/sha256.ts",
   "store/history/archive/**",
@@ -521,17 +503,21 @@ describe("tidy", () => {
       const allowed = [...(layers[layer] ?? []), ...(places[featureOf(file.path)?.place ?? ""]?.layers ?? [])];
       for (const target of file.imports.filter((each) => !isOfFeatures(each))) {
         const folder = folderOf(target);
-        if (isFeatureList(file.path) || folder === layer || allowed.includes("*") || allowed.includes(folder)) continue;
+        if (folder === layer || allowed.includes("*") || allowed.includes(folder)) continue;
         wrong.push(`${file.path} imports ${target}`);
       }
     }
     expect(wrong).toEqual([]);
   });
 
-  test("the core never imports a feature", () => {
-    const globs = entryPoints.map((pattern) => new Glob(`src/${pattern}`));
-    const core = production.filter(({ path }) => !isOfFeatures(path) && !globs.some((glob) => glob.match(path)));
-    expect(wrongImports(core, (target) => isOfFeatures(target))).toEqual([]);
+  test("every import goes down in the diagram of ARCHITECTURE.md", async () => {
+    const [, diagram = ""] = /```text\n(cmd\b[^`]*)/.exec(await Bun.file("ARCHITECTURE.md").text()) ?? [];
+    const rows = diagram.split("\n").map((line) => line.split("│")[0]!.trim().split(/ +/));
+    const layerOf = (path: string) => path.replace(/^src\//, "").split("/")[0]!;
+    const rowOf = (path: string) => rows.findIndex((row) => row.includes(layerOf(path)));
+    expect(production.filter(({ path }) => rowOf(path) < 0).map(({ path }) => path)).toEqual([]);
+    const goesDown = (from: string, to: string) => layerOf(to) === layerOf(from) || rowOf(to) > rowOf(from);
+    expect(wrongImports(production, (target, { path }) => !goesDown(path, target))).toEqual([]);
   });
 
   test("features import each other without cycles, and only code that can run in the same place", () => {
@@ -554,15 +540,14 @@ describe("tidy", () => {
     const publicFiles = /\/(index|io|entry|public)\.ts$|^src\/api\/types\//;
     const wrong = wrongImports(production, (target, { path, folder }) => {
       // Other tests restrict who may import a feature.
-      if (isFeatureList(path) || isOfFeatures(target) || publicFiles.test(target)) return false;
+      if (isOfFeatures(target) || publicFiles.test(target)) return false;
       return folderOf(target) !== folder && folderOf(target) !== hostOf(path);
     });
     expect(wrong).toEqual([]);
   });
 
   test("imports from other folders are subpath imports, and no relative import climbs three levels", () => {
-    const files = production.filter(({ path }) => !isFeatureList(path));
-    const wrong = files.flatMap(({ path, folder, text }) =>
+    const wrong = production.flatMap(({ path, folder, text }) =>
       specifiersOf(text)
         .filter((specifier) => specifier.startsWith(".") && resolveImport(path, specifier).startsWith("src/"))
         .filter((specifier) => specifier.startsWith("../../../") || folderOf(resolveImport(path, specifier)) !== folder)
@@ -757,7 +742,7 @@ async function anchorsOf(path: string): Promise<readonly string[]> {
 /** Returns a document's code spans that name a source file, end with a slash, or start with a repository directory. */
 function pathsIn(markdown: string): readonly string[] {
   const rooms = Object.keys(layers).map((folder) => folder.split("/")[0]);
-  const starts = new Set(["src", "test", "scripts", ...rooms].map((folder) => `${folder}/`));
+  const starts = new Set(["src", "cmd", "test", "scripts", ...rooms].map((folder) => `${folder}/`));
   return [...markdown.matchAll(/`([\w.][\w./-]*)`/g)]
     .map(([, span = ""]) => span)
     .filter(
@@ -768,7 +753,13 @@ function pathsIn(markdown: string): readonly string[] {
 
 async function readSources(): Promise<readonly SourceFile[]> {
   const files: SourceFile[] = [];
-  for (const pattern of ["src/**/*.{ts,tsx}", "cmd/**/*.ts", "test/**/*.ts", "bench/**/*.ts", "scripts/**/*.ts"]) {
+  for (const pattern of [
+    "src/**/*.{ts,tsx}",
+    "cmd/**/*.{ts,tsx}",
+    "test/**/*.ts",
+    "bench/**/*.ts",
+    "scripts/**/*.ts",
+  ]) {
     for await (const path of new Glob(pattern).scan(".")) {
       const text = await Bun.file(path).text();
       files.push({ path, folder: folderOf(path), text, imports: importsOf(path, text) });
@@ -796,7 +787,6 @@ function circlesIn(imports: ReadonlyMap<string, readonly string[]>): readonly (r
  */
 function folderOf(path: string): string {
   const parts = path.split("/").slice(1, -1);
-  if (isFeatureList(path)) return "features";
   if (isOfFeatures(path)) return parts[1]! in features ? `features/${parts[1]}` : "";
   const candidates = [parts.slice(0, 2).join("/"), parts[0] ?? ""];
   return candidates.find((folder) => folder in layers) ?? "";
@@ -806,14 +796,10 @@ function isOfFeatures(path: string): boolean {
   return path.startsWith("src/features/");
 }
 
-function isFeatureList(path: string): boolean {
-  return posix.dirname(path) === "src/features";
-}
-
 /** `src/features/backup/cli/list.ts` → `{ name: "backup", place: "cli" }`. */
 function featureOf(path: string): { readonly name: string; readonly place: string } | undefined {
   const [, , name = "", place = ""] = path.split("/");
-  return isOfFeatures(path) && !isFeatureList(path) ? { name, place } : undefined;
+  return isOfFeatures(path) ? { name, place } : undefined;
 }
 
 /** Returns the core layer in which a feature's file runs. */
@@ -845,11 +831,11 @@ function alternatives(pattern: string): readonly string[] {
   return whole ? list.split(",").map((each) => pattern.replace(whole, each)) : [pattern];
 }
 
-/** Returns the files in src that a file imports, including dynamic and type-only imports. */
+/** Returns the files in src and cmd that a file imports, including dynamic and type-only imports. */
 function importsOf(path: string, text: string): readonly string[] {
   return specifiersOf(text)
     .map((specifier) => resolveImport(path, specifier))
-    .filter((target) => target.startsWith("src/"));
+    .filter((target) => /^(src|cmd)\//.test(target));
 }
 
 function specifiersOf(text: string): readonly string[] {

@@ -3,13 +3,17 @@
  * Entry point of the `agent` binary. It imports each command on demand, because the container shim and init start many
  * times per second and must not load anything else.
  */
+import { loadControlPlane, subprocesses } from "./composition.ts";
+
 const [entry, ...rest] = process.argv.slice(2);
 
 function start(): Promise<unknown> {
   // `agent envtest` creates symlinks with these names. Any other name, such as `kubun`, behaves like `agent`.
   const calledAs = process.argv0.slice(process.argv0.lastIndexOf("/") + 1);
   if (calledAs === "etcd" || calledAs === "kube-apiserver") {
-    return import("#app/envtest/entry.ts").then((module) => module.runAs(calledAs, process.argv.slice(2)));
+    return import("#app/envtest/entry.ts").then((module) =>
+      module.runAs(calledAs, process.argv.slice(2), loadControlPlane),
+    );
   }
   switch (entry) {
     case "shim":
@@ -21,12 +25,14 @@ function start(): Promise<unknown> {
     case "exec-child":
       return import("#features/backup/restic/entry.ts").then((module) => module.execChild(rest));
     case "part":
-      return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(rest));
+      return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(subprocesses, rest));
     case "chaos-pod":
       return import("#lab/chaos/entry.ts").then((module) => module.runPod(rest));
     default:
       dropVariablesOfBun();
-      return import("#cli/index.ts").then((module) => module.main(process.argv.slice(2)));
+      return Promise.all([import("#cli/main.ts"), import("./commands.ts")]).then(([{ main }, { createProgram }]) =>
+        main(createProgram, process.argv.slice(2)),
+      );
   }
 }
 

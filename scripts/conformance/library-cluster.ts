@@ -1,7 +1,7 @@
 /** Starts the cluster under test with `@kubun/cluster`. Its simulated containers imitate the specs' images. */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Image, startCluster } from "#lab/library/platforms/node.ts";
+import { type Image, startCluster } from "#cmd/library/node.ts";
 import { toolbox } from "#playground/shell/images.ts";
 import { bringLoopbackUp } from "../loopback.ts";
 import type { Cluster, ClusterOptions } from "./cluster.ts";

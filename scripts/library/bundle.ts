@@ -5,12 +5,12 @@ import type { BunPlugin } from "bun";
 
 export type Target = "node" | "browser";
 
-const sources = resolve(import.meta.dir, "../../src");
+const root = resolve(import.meta.dir, "../..");
 
 /** Returns the bundle as a single module. Throws if it imports a module that the target lacks. */
 export async function bundleLibrary(target: Target): Promise<string> {
   const { outputs } = await Bun.build({
-    entrypoints: [join(sources, `lab/library/platforms/${target}.ts`)],
+    entrypoints: [join(root, `cmd/library/${target}.ts`)],
     target,
     // Stack traces in tests should be readable.
     minify: target === "browser" || { syntax: true },
@@ -44,11 +44,11 @@ export const adaptSources = (target: Target): BunPlugin => ({
       return { path, external: true, sideEffects: false };
     });
     build.onResolve({ filter: /^[.#].*\.ts$/ }, ({ importer, path }) => {
-      const file = path.startsWith("#") ? join(sources, path.slice(1)) : resolve(dirname(importer), path);
+      const file = path.startsWith("#") ? Bun.resolveSync(path, root) : resolve(dirname(importer), path);
       const variant = file.replace(/\.ts$/, `.${target}.ts`);
       return { path: existsSync(variant) ? variant : file, sideEffects: false };
     });
-    build.onLoad({ filter: new RegExp(`^${RegExp.escape(sources)}.*\\.ts$`) }, async ({ path }) => {
+    build.onLoad({ filter: new RegExp(`^${RegExp.escape(root)}/(src|cmd)/.*\\.ts$`) }, async ({ path }) => {
       const text = withOwnJson(withoutHostCode(await Bun.file(path).text()));
       return { contents: target === "browser" ? withOpenRequest(withPolyfillsOfNode(text)) : text, loader: "ts" };
     });

@@ -8,8 +8,8 @@ import { bundleForBrowser, firstChunks } from "../browser-bundle.ts";
 import { adaptSources } from "../library/bundle.ts";
 
 const sources = resolve(import.meta.dir, "../../src");
-const entries = ["browser/main.tsx", "cluster-worker.ts", "browser/dashboard-frame.tsx"].map((name) =>
-  join(sources, "playground", name),
+const entries = ["main.tsx", "cluster-worker.ts", "dashboard-frame.tsx"].map((name) =>
+  join(sources, "../cmd/playground", name),
 );
 
 /** Without `connect-src`, the page cannot send requests to any host, including the cluster that serves it. */

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { controllerPermissions } from "#features/controllers.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
 import { deputies } from "./deputies.ts";
 
 test("every controller is in the list of deputies", () => {
   const listed = deputies.flatMap(({ controllers = [] }) => controllers);
-  expect(listed.toSorted()).toEqual([...controllerPermissions().keys()].toSorted());
+  expect(listed.toSorted()).toEqual([...controllerSet.permissions().keys()].toSorted());
 });
 
 test("every file that acts as the administrator is in the list of deputies", () => {

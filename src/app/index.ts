@@ -26,6 +26,8 @@ export { architecture, gitCommit, kubernetesVersion, kubunVersion, release, user
 export type { LeftPath } from "./maintenance/reset.ts";
 export type { UserData } from "./maintenance/user-data.ts";
 export type { NodeChoice, OtherNode, OtherNodes } from "./maintenance/new-cluster.ts";
+export type { NodeComposition } from "./node.ts";
+export type { ControlPlaneComposition } from "./server/composition.ts";
 export type { EndReason } from "./common/node.ts";
 
 /** For the installed node, the service's settings apply unless `settings` override them. */

@@ -12,7 +12,7 @@ import { serveAdminSocket } from "./admin-socket/socket.ts";
 import { adminSocketServer, endNode, type EndReason, nodeIdentity, onStartedOffline } from "./common/node.ts";
 import { offlineMode } from "./common/offline-mode.ts";
 import { subprocesses } from "./common/subprocesses.ts";
-import type { Environment } from "./components/component.ts";
+import type { ComponentList, Environment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.ts";
 import { ComponentRunner, type ComponentStatus } from "./components/runner.ts";
 import { ConfigError } from "./config/config-error.ts";
@@ -28,6 +28,8 @@ import type { NodeConfig } from "./config/node-config.ts";
 import { fileOf, foundCluster, joinAsNewNode } from "./new-node.ts";
 import { preflight, type PreflightResult } from "./preflight/preflight.ts";
 import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
+import { serverComposition, type ServerComposition } from "./server/composition.ts";
+import type { FeatureCleanup } from "./maintenance/reset.ts";
 
 export interface RunningNode {
   readonly role: "server" | "worker";
@@ -39,13 +41,17 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-/** Each role loads only its own code. */
-const componentsOf = {
-  server: async () => (await import("./server.ts")).serverComponents,
-  worker: async () => (await import("./worker.ts")).workerComponents,
-};
+/** What a composition root passes to the commands that start and remove nodes. Its methods load their code lazily. */
+export interface NodeComposition {
+  loadServer(): Promise<ServerComposition>;
+  loadWorker(): Promise<ComponentList>;
+  /** Rejects with ConfigError if a feature's settings are invalid. */
+  checkConfig(config: NodeConfig): Promise<void>;
+  readonly cleanup: FeatureCleanup;
+}
 
 export interface StartOptions {
+  readonly composition: NodeComposition;
   /** Receives the startup progress lines. */
   readonly print: Environment["print"];
   /** Resolving this aborts a start that is still in progress. */
@@ -63,13 +69,13 @@ export type Restart = Extract<EndReason, "readdressed" | "renewed">;
  * @returns the running node, a reason to call this again, or undefined if `stopped` aborted the start
  * @example
  * ```ts
- * const node = await startNode(await resolveConfig(settings), { print, stopped });
+ * const node = await startNode(await resolveConfig(settings), { composition, print, stopped });
  * if (typeof node === "object") await node.over.finally(() => node.stop());
  * ```
  */
 export async function startNode(
   given: NodeConfig,
-  { print, stopped, onOffline }: StartOptions,
+  { composition, print, stopped, onOffline }: StartOptions,
 ): Promise<RunningNode | Restart | undefined> {
   const world = createSystemWorld({ level: given.logLevel });
   const paths = dataPaths(given.dataDirectory);
@@ -129,7 +135,9 @@ export async function startNode(
       if (why === "readdressed" || why === "renewed") restart.resolve(why);
     });
     runner.provide(onStartedOffline, () => onOffline?.());
-    const components = await componentsOf[role]();
+    const server = role === "server" ? await composition.loadServer() : undefined;
+    if (server) runner.provide(serverComposition, server);
+    const components = server?.components ?? (await composition.loadWorker());
     const outcome = await Promise.race([
       runner.start(components),
       failed.promise,
@@ -155,7 +163,7 @@ export async function startNode(
     };
   } catch (error) {
     await stack.disposeAsync();
-    if (checked.isFirstStart) await undo(given, checked, world);
+    if (checked.isFirstStart) await undo(given, checked, world, composition.cleanup);
     throw error;
   }
 }
@@ -183,9 +191,14 @@ async function newNode(world: World, config: NodeConfig, paths: DataPaths): Prom
 }
 
 /** Only logs a cleanup failure, so that it does not mask the startup error. */
-async function undo(config: NodeConfig, checked: PreflightResult, world: World): Promise<void> {
+async function undo(
+  config: NodeConfig,
+  checked: PreflightResult,
+  world: World,
+  cleanup: FeatureCleanup,
+): Promise<void> {
   const { undoFirstStart } = await import("./maintenance/reset.ts");
-  await undoFirstStart(config.dataDirectory, checked).catch((error: unknown) => {
+  await undoFirstStart(config.dataDirectory, checked, cleanup).catch((error: unknown) => {
     world.log.warn(`failed to clean up; run "agent reset --data-dir ${config.dataDirectory}"`, { error });
   });
 }

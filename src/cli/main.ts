@@ -1,10 +1,14 @@
 /** Runs one command as a process. */
-import { createProgram } from "./program.ts";
 import { runProgram } from "./program/root.ts";
 import { flushOutput, processIo } from "./system/process-io.ts";
+import type { AgentCommand } from "./program/command.ts";
+import type { Io } from "./terminal/io.ts";
 
 /** Exits explicitly, because idle keepalive connections would keep the process running. */
-export async function main(argv: readonly string[]): Promise<never> {
+export async function main(
+  createProgram: (io: Io, words: readonly string[]) => Promise<AgentCommand>,
+  argv: readonly string[],
+): Promise<never> {
   const io = processIo();
   const words = argv[0] === "--version" ? argv.with(0, "version") : argv;
   const code = await runProgram(io, await createProgram(io, words), words);

@@ -8,7 +8,7 @@ import type { ResourceSlice } from "#api/types/resource.v1.ts";
 import { parseSample } from "#apiserver/resource-metrics/samples.ts";
 import { consumptionOf } from "#control/scheduler/devices/capacity.ts";
 import { Pool } from "#control/scheduler/devices/pools.ts";
-import { findProblems } from "#features/problems.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import { pod } from "../integration/apiserver/fixtures.ts";
 import { measureProcessorTime } from "../support/processor-time.ts";
@@ -39,7 +39,7 @@ const omissions: readonly Attack[] = [
     200,
     {
       async after(_, { body }) {
-        const problems = findProblems({ nodes: [body as Node] }, { nowMs: 0 });
+        const problems = problemCatalog.find({ nodes: [body as Node] }, { nowMs: 0 });
         expect(problems.map(({ code }) => code)).toContain("NodeNotReady");
       },
     },

@@ -23,7 +23,7 @@ import { covers } from "#control/scheduler/preemption/preemption.ts";
 import { noDevices, noStorage, testNode, testPod, testState } from "#control/scheduler/test-objects.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { gatewayController, type GatewayFacts, planRouting, RouteTable } from "#features/ingress/api/routing/index.ts";
-import { findProblems } from "#features/problems.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
 import { podFactsOf } from "#node/policy/pod-facts.ts";
@@ -222,7 +222,7 @@ function enforce(pod: Loose, policy?: Loose): void {
 function readPod(pod: Loose): void {
   schedule(pod);
   enforce(pod);
-  findProblems({ pods: [pod], services: [service] }, { nowMs });
+  problemCatalog.find({ pods: [pod], services: [service] }, { nowMs });
 }
 
 const storageClass = () => ({ metadata, provisioner: "a", volumeBindingMode: "WaitForFirstConsumer" as const });
@@ -244,7 +244,7 @@ const samples: readonly Sample[] = [
     },
     (object) => {
       planService(object, [], { family: "IPv4", nodeName: "n1", servedAddresses: new Set() });
-      findProblems({ services: [object], pods: [validPod] }, { nowMs });
+      problemCatalog.find({ services: [object], pods: [validPod] }, { nowMs });
     },
   ],
   [
@@ -266,7 +266,7 @@ const samples: readonly Sample[] = [
     },
     (ingress) => {
       void new RouteTable(planRouting([ingress], undefined).ingresses.routes);
-      findProblems({ ingresses: [ingress], services: [service], secrets: [] }, { nowMs });
+      problemCatalog.find({ ingresses: [ingress], services: [service], secrets: [] }, { nowMs });
     },
   ],
   [
@@ -275,7 +275,7 @@ const samples: readonly Sample[] = [
     { metadata, spec: { ...claimSpec, storageClassName: "a" } },
     (claim) => {
       schedule(claimingPod, { storage: { ...noStorage, claim: () => claim, storageClass } });
-      findProblems({ persistentVolumeClaims: [claim] }, { nowMs });
+      problemCatalog.find({ persistentVolumeClaims: [claim] }, { nowMs });
     },
   ],
   [
@@ -324,7 +324,7 @@ const samples: readonly Sample[] = [
     "Event",
     kinds.events,
     { metadata, type: "Warning", reason: "BackOff", involvedObject: { namespace: "default", uid: "uid-1" } },
-    (event) => findProblems({ events: [event], ingressEvents: [event], pods: [validPod] }, { nowMs }),
+    (event) => problemCatalog.find({ events: [event], ingressEvents: [event], pods: [validPod] }, { nowMs }),
   ],
   ...Object.entries(gatewaySpecs).map(([key, [kind, spec]]): Sample => [
     kind,

@@ -5,7 +5,7 @@ import { controllerUser } from "#api/kubun/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import { coreControllers } from "#control/controllers/index.ts";
 import { startScheduler } from "#control/scheduler/index.ts";
-import { controllerPermissions, startControllers } from "#features/controllers.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
 import { Timeline } from "#lab/sim/timeline.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { World } from "#lib/base/index.ts";
@@ -28,13 +28,13 @@ export interface Kubun extends AsyncDisposable {
 export async function startKubun(): Promise<Kubun> {
   const { world, drive, idle } = simulatedTime();
   const admission = { enable: [], disable: disabledAdmissionPlugins };
-  const api = await drive(startServerIn(world, { controllerRules: controllerPermissions(), admission }));
+  const api = await drive(startServerIn(world, { controllerRules: controllerSet.permissions(), admission }));
   const clientAs = (user: UserInfo) =>
     createClient({ transport: (request) => api.server.handle(request, user), userAgent: "test" });
   const clientOf = (username: string) => clientAs({ username, groups: ["system:authenticated"] });
 
   async function startLeader() {
-    const controllers = startControllers({
+    const controllers = controllerSet.start({
       names: coreControllers.map(({ name }) => name).filter((name) => !omittedControllers.test(name)),
       clientFor: (name) => clientOf(controllerUser(name).username),
       world,

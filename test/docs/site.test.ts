@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { problemDefinitions } from "#features/problems.ts";
+import { problemDefinitions } from "#cmd/agent/problems.ts";
 import { decisionsFile, homeFile, readNavigation } from "#scripts/docs/navigation.ts";
 import { renderPage } from "#scripts/docs/page.ts";
 import { buildDocs } from "#scripts/docs/site.ts";

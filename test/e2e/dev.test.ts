@@ -58,7 +58,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("npm run dev", () => 
   });
 
   test("reloads the dashboard after a change, and leaves the node running", async () => {
-    appendFileSync(join(cwd, "src/dashboard/browser/main.tsx"), 'document.body.append("edited");');
+    appendFileSync(join(cwd, "cmd/dashboard/main.tsx"), 'document.body.append("edited");');
     await page.getByText("edited").waitFor();
     expect(await Bun.file(log).text()).not.toContain("Restarting");
   });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ProblemCode } from "#features/problems.ts";
+import type { ProblemCode } from "#cmd/agent/problems.ts";
 import { Segment } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { skipReason } from "../e2e/harness.ts";

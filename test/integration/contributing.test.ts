@@ -128,7 +128,7 @@ test("the flag is part of the command line and of the configuration", async () =
 
 test("the component starts after what it needs, and reports its health", async () => {
   const load = (path: string) => import(join(copy, "src/app", path));
-  const { serverComponents } = await load("server.ts");
+  const { serverComponents } = await import(join(copy, "cmd/agent/server.ts"));
   const { revisionLog } = await load("server/store/revision-log.ts");
   const { store } = await load("server/store/store.ts");
   const { ComponentRunner }: typeof import("#app/components/runner.ts") = await load("components/runner.ts");

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { type ClusterOptions, type Image, resources, startCluster } from "#lab/library/platforms/node.ts";
+import { type ClusterOptions, type Image, resources, startCluster } from "#cmd/library/node.ts";
 import { eventually } from "../support/eventually.ts";
 import { deploymentOf, logOf, podOf, podsOf, readyPods, serviceOf, templateOf, textOf } from "./objects.ts";
 

@@ -1,6 +1,6 @@
 /** Tests the library features that the playground needs: messages, sockets and Raft members. */
 import { expect, test } from "bun:test";
-import { type ClusterOptions, type Message, startCluster } from "#lab/library/platforms/node.ts";
+import { type ClusterOptions, type Message, startCluster } from "#cmd/library/node.ts";
 import { deploymentOf, podOf, podsOf, readyPods } from "./objects.ts";
 
 const start = (options: ClusterOptions) => startCluster({ paused: true, seed: 1, ...options });

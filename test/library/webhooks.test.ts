@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { startCluster } from "#lab/library/platforms/node.ts";
+import { startCluster } from "#cmd/library/node.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { podOf, readyPods, serviceOf } from "./objects.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { resolveConfig } from "#app/config/config.ts";
 import { defaultConfig } from "#lab/library/machine/config.ts";
-import { type LogRecord, startCluster } from "#lab/library/platforms/node.ts";
+import { type LogRecord, startCluster } from "#cmd/library/node.ts";
 
 test("simulated machines have the default settings of agent up", () => {
   const real: Readonly<Record<string, unknown>> = { ...resolveConfig({ dataDir: defaultConfig.dataDirectory }) };

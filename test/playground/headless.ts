@@ -1,6 +1,6 @@
 /** A session of the playground without a browser. */
 import { expect } from "bun:test";
-import { startCluster } from "#lab/library/platforms/node.ts";
+import { startCluster } from "#cmd/library/node.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type Picture, Session, type Steps } from "#playground/engine/index.ts";
 import { lessonWithId } from "#playground/lessons/index.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { resources, startCluster } from "#lab/library/platforms/node.ts";
+import { resources, startCluster } from "#cmd/library/node.ts";
 import { pruneEvents } from "#playground/engine/tab-limits.ts";
 import { limits } from "#playground/scenario.ts";
 import { eventually, until } from "../support/eventually.ts";

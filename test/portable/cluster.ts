@@ -7,8 +7,8 @@ import { type Client, createClient, resourceReferences } from "#api/client/index
 import { resources } from "#api/index.ts";
 import { createApiServer, type UserInfo } from "#apiserver/index.ts";
 import { startScheduler } from "#control/scheduler/index.ts";
-import { additions } from "#features/api-server.ts";
-import { controllerPermissions, startControllers } from "#features/controllers.ts";
+import { additions } from "#cmd/agent/api-server.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createKubelet, createMemoryHost } from "#node/kubelet/index.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
@@ -44,7 +44,7 @@ const apiServer = await createApiServer({
     platform: "",
   },
   kubelet: { request: noKubelet, upgrade: noKubelet },
-  controllerRules: controllerPermissions(),
+  controllerRules: controllerSet.permissions(),
 });
 await apiServer.ready;
 
@@ -65,7 +65,7 @@ const kubelet = await createKubelet({
   port: 10250,
 });
 await kubelet.start();
-const controllers = startControllers({
+const controllers = controllerSet.start({
   world,
   clientFor: () => client,
   options: { rootCa: "", clusterCidr: "10.42.0.0/16" },

@@ -1,11 +1,16 @@
 import { expect, test } from "bun:test";
 import { simulateCluster } from "#lab/cluster-sim/index.ts";
 import { nodePlatform } from "#lab/library/io.ts";
+import { simulation } from "#cmd/library/composition.ts";
 
 test("a whole cluster survives its faults, and one seed gives one trace", async () => {
   const run = async () => {
     const lines: string[] = [];
-    await simulateCluster(nodePlatform, { seed: 2, seconds: 40, trace: (atMs, text) => lines.push(`${atMs} ${text}`) });
+    await simulateCluster(nodePlatform, simulation, {
+      seed: 2,
+      seconds: 40,
+      trace: (atMs, text) => lines.push(`${atMs} ${text}`),
+    });
     return lines;
   };
   const first = await run();

@@ -21,7 +21,7 @@ export interface Observation {
   readonly namespace?: string | undefined;
 }
 
-export interface Catalog<State, Code extends string> {
+export interface RuleSet<State, Code extends string> {
   readonly definitions: Readonly<Record<Code, ProblemDefinition>>;
   /** Rules for causes come before rules for their effects. The result keeps this order within each severity. */
   readonly rules: readonly Rule<State, Code>[];
@@ -29,7 +29,7 @@ export interface Catalog<State, Code extends string> {
 
 /** Runs all rules and returns a flat list, critical problems first. Use `nestByCause` to group it. */
 export function applyRules<State extends CoreState, Code extends string>(
-  { definitions, rules }: Catalog<State, Code>,
+  { definitions, rules }: RuleSet<State, Code>,
   state: State & LocalState,
   observation: Observation,
 ): readonly Problem<Code>[] {

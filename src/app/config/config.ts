@@ -5,7 +5,6 @@ import {
   type SchedulerConfiguration,
   SchedulerConfigurationError,
 } from "#control/scheduler/index.ts";
-import { readDnsZones } from "#features/ingress/app/certificates/acme-dns-file.ts";
 import { familyOf } from "#lib/base/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { readNodeFile } from "./data-directory/node-file.ts";
@@ -49,7 +48,6 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   // Read these files now to report errors before anything starts.
   readAccessConfig(values);
   readRegistries(values);
-  readDnsZones(values.acmeDnsFile);
   if (values.registriesFile !== undefined && (values.runtime === "cri" || values.runtime === "docker")) {
     throw new ConfigError(
       "--private-registry applies only to the embedded runtime; configure mirrors in your container runtime instead",

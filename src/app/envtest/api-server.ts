@@ -2,8 +2,6 @@
 import { join } from "node:path";
 import { resources } from "#api/index.ts";
 import { createApiServer, createKubeletConnector, listen } from "#apiserver/index.ts";
-import { additions } from "#features/api-server.ts";
-import { alwaysOnControllers, controllerPermissions, startControllers } from "#features/controllers.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
@@ -21,6 +19,7 @@ import { openAudit } from "../server/api/audit.ts";
 import { controllerUser, localClient } from "../server/api/identities.ts";
 import type { Flags } from "./flags.ts";
 import * as read from "../config/flags/read-flag.ts";
+import type { ControlPlaneComposition } from "../server/composition.ts";
 
 /** The flags that `agent up` also has, keyed by their kube-apiserver names. */
 const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
@@ -50,7 +49,7 @@ const otherFlags = new Set(
 const defaultTolerationSeconds = 300;
 
 /** Returns once clients can connect. Throws ConfigError. */
-export async function serveApi(flags: Flags): Promise<void> {
+export async function serveApi({ additions, controllers }: ControlPlaneComposition, flags: Flags): Promise<void> {
   const config = configOf(flags);
   const textOf = (name: string, fallback?: string): string => {
     const text = flags.get(name)?.at(-1) ?? fallback;
@@ -67,7 +66,7 @@ export async function serveApi(flags: Flags): Promise<void> {
   const privateKeyPem = fileOf("service-account-signing-key-file");
   const hostname = config.bind ?? "127.0.0.1";
   const world = createSystemWorld({ level: config.logLevel });
-  const audit = (await openAudit(world, config))?.log;
+  const audit = (await openAudit(world, config, controllers))?.log;
   const apiServer = await createApiServer({
     world,
     resources,
@@ -91,12 +90,12 @@ export async function serveApi(flags: Flags): Promise<void> {
     nodePortRange: config.nodePorts,
     advertise: { addresses: [hostname], port: config.apiPort },
     kubelet: createKubeletConnector({ cert: tls.cert, key: tls.key, ca: tls.clientCa }),
-    controllerRules: controllerPermissions(alwaysOnControllers),
+    controllerRules: controllers.permissions(controllers.alwaysOn),
   });
   await apiServer.ready;
-  startControllers({
+  controllers.start({
     world,
-    names: alwaysOnControllers,
+    names: controllers.alwaysOn,
     clientFor: (name) => localClient(apiServer, { user: controllerUser(name), userAgent: "kube-apiserver" }),
     options: { rootCa: "", clusterCidr: config.podCidr },
   });

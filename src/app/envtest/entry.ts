@@ -1,6 +1,7 @@
 /** Entry point for when controller-runtime's envtest runs the binary as `etcd` or `kube-apiserver` (decision 0057). */
 import { ConfigError } from "../config/config-error.ts";
 import { type Flags, readFlags } from "./flags.ts";
+import type { ControlPlaneComposition } from "../server/composition.ts";
 
 const help = {
   etcd: "kubun standing in for envtest's etcd. It only serves /health; kube-apiserver keeps the objects in memory.",
@@ -8,14 +9,18 @@ const help = {
 };
 
 /** Runs until a signal terminates the process. There is no state to save. */
-export async function runAs(name: keyof typeof help, words: readonly string[]): Promise<void> {
+export async function runAs(
+  name: keyof typeof help,
+  words: readonly string[],
+  loadControlPlane: () => Promise<ControlPlaneComposition>,
+): Promise<void> {
   const flags = readFlags(words);
   // envtest searches the help output for optional flags.
   if (flags.has("help")) return console.log(help[name]);
   for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => process.exit(0));
   try {
     if (name === "etcd") answerHealthChecks(flags);
-    else await (await import("./api-server.ts")).serveApi(flags);
+    else await (await import("./api-server.ts")).serveApi(await loadControlPlane(), flags);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     console.error(`${name}: ${error.message}`);

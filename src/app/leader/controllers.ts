@@ -1,20 +1,15 @@
-/** Runs the controllers listed in `src/control/controllers/list.ts`. Each restarts independently. */
+/** Runs the server's controllers. Each restarts independently. */
 import { refuseNamesOfApi } from "#cluster/certificates/index.ts";
 import type { CredentialRegistry } from "#cluster/users/index.ts";
-import { kubeletServingSigner, type LoadBalancerOptions } from "#control/controllers/index.ts";
+import { type ControllerOptions, kubeletServingSigner, type LoadBalancerOptions } from "#control/controllers/index.ts";
 import { placeReplacements, planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
-import { createBackupEngine } from "#features/backup/app/engine.ts";
-import { alwaysOnControllers, startControllers } from "#features/controllers.ts";
-import { certificateOptions, routingOptions } from "#features/ingress/app/controller-options.ts";
 import { type Cidr, cidrsOf, followClockSteps } from "#lib/base/index.ts";
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
 import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
-import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
 import { nodeConnections } from "../common/node-connections.ts";
 import { nodeIdentity } from "../common/node.ts";
-import { subprocesses } from "../common/subprocesses.ts";
-import { defineComponent, type Environment, stoppedBy, type ValuesOf, whileRunning } from "../components/component.ts";
+import { defineComponent, type Environment, stoppedBy, type ValuesOf } from "../components/component.ts";
 import { onHost } from "../components/on-host.ts";
 import { ownRunner } from "../components/runner.ts";
 import { lacksProxy } from "../config/features.ts";
@@ -27,14 +22,13 @@ import { componentMetrics } from "../server/metrics/component-metrics.ts";
 import { store } from "../server/store/store.ts";
 import { credentialRegistry } from "../server/users/credential-registry.ts";
 import { leaderKey, onSettled } from "./term.ts";
-
-type Options = Parameters<typeof startControllers>[0]["options"];
+import { hostExtensions, serverComposition } from "../server/composition.ts";
 
 const needs = {
   runner: ownRunner,
   identity: nodeIdentity,
-  subprocesses,
-  kubelet: whileRunning(kubeletProcess),
+  composition: serverComposition,
+  extensions: hostExtensions,
   store,
   certificates,
   apiServer,
@@ -47,27 +41,16 @@ const needs = {
 
 /** Returns the controller options that need the host: signing keys, and copying volumes between disks. */
 export const controllerHostOptions = onHost(
-  (context: Environment & ValuesOf<typeof needs>): Partial<Options> & Pick<Options, "rootCa"> => {
-    const { world, config, paths, identity, subprocesses, kubelet, store, apiServer, leaderKey, nodes } = context;
+  (context: Environment & ValuesOf<typeof needs>): Partial<ControllerOptions> & Pick<ControllerOptions, "rootCa"> => {
+    const { config, extensions, apiServer, leaderKey } = context;
     const { pki } = context.certificates;
     return {
       // Including the kubelet CA lets pods verify kubelets too. kubelet-names.ts explains why that is safe.
       rootCa: pki.ca.trusted + pki.kubeletCa.trusted,
       tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
       certificateSigner: certificateSigner(pki, context.users, cidrsOf(config.serviceCidr)),
-      ...certificateOptions(world, config),
       chooseNodeForVolumes: async (move) => planVolumeMove(move, await schedulerSnapshot(context)),
-      backups: createBackupEngine({
-        world,
-        config,
-        paths,
-        store,
-        clusterId: identity.cluster.clusterId,
-        administrator: apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey }),
-        nodeAuthorities: () => pki.kubeletCa.trusted,
-        dialer: nodes.dialer,
-        images: remoteImageCommands(config, kubelet, subprocesses),
-      }),
+      ...extensions.controllerOptions(apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey })),
     };
   },
 );
@@ -86,14 +69,14 @@ export const controllers = defineComponent({
       connect: nodes.probe,
       leaderKey,
     });
-    const { identity } = context;
+    const { identity, composition } = context;
     const apiAddress = identity.cluster.apiAddress?.address;
     const liveNodes = new LiveNodes(world, store.storage);
-    const running = startControllers({
+    const running = composition.controllers.start({
       world,
       keepRunning: runner.keepRunning,
       metrics: metrics.controllers.queues,
-      names: config.disabled.has("controllers") ? alwaysOnControllers : undefined,
+      names: config.disabled.has("controllers") ? composition.controllers.alwaysOn : undefined,
       clientFor: (name) =>
         apiServer.clientFor({
           user: controllerUser(name),
@@ -108,7 +91,7 @@ export const controllers = defineComponent({
         ...(config.disabled.has("load-balancer")
           ? {}
           : { loadBalancer: { ...loadBalancerOptions(config), apiAddress } }),
-        ...routingOptions(config),
+        ...composition.controllerOptions(config),
         // Do not report disabled components with `--api-only`. In that mode nothing acts on any object, and users
         // expect that.
         ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
@@ -139,7 +122,7 @@ const certificateSigner = (
   pki: ClusterPki,
   users: CredentialRegistry,
   serviceCidrs: readonly Cidr[],
-): Options["certificateSigner"] => ({
+): ControllerOptions["certificateSigner"] => ({
   async sign(request, options) {
     if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);
     return refuseNamesOfApi(await signCertificateRequest(pki.kubeletCa, request, options), serviceCidrs);

@@ -4,9 +4,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
-import { removeLocalMachines } from "#features/autoscaler/controllers/providers/index.ts";
-import { unpinSourceAddress } from "#features/ingress/app/source-address.ts";
-import { cidrsOf } from "#lib/base/index.ts";
+import { type Cidr, cidrsOf } from "#lib/base/index.ts";
 import { createSystemWorld, readJsonFile, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
@@ -15,7 +13,6 @@ import { DestinationLog } from "#node/network/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
 import { removeShutdownUnit } from "../common/shutdown-unit.ts";
-import { agentCommand } from "../config/agent-command.ts";
 import { resolveConfig } from "../config/config.ts";
 import { defaultDataDirectory, forgetInstalledNode } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
@@ -40,12 +37,20 @@ import { isSameDirectory } from "./same-directory.ts";
 import { keptKeysPrefix } from "./user-data.ts";
 import { unmountVolumes } from "./volume-mounts.ts";
 
+/** Removes what features have created outside the data directory. */
+export interface FeatureCleanup {
+  removeMachines(paths: DataPaths): Promise<void>;
+  /** Called for each pod CIDR, if the node uses nftables and no other node has taken over its rules. */
+  removeRules(podCidr: Cidr): Promise<void>;
+}
+
 export interface ResetOptions {
   readonly dataDirectory: string;
   /** Keep the whole data directory. */
   readonly keepData: boolean;
   /** Also delete volumes, volume snapshots and backups. */
   readonly deleteVolumes?: boolean;
+  readonly cleanup?: FeatureCleanup;
   /** Called at the start of each step. */
   readonly onStep?: (what: string) => void;
 }
@@ -70,7 +75,7 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   const node = readNodeFile(paths.node) ?? readStoreRecord(paths)?.node;
   const hadNode = hasTracesOfNode(paths.root);
   await refuseSecondAgent(paths);
-  if (node && !isLeftoverCopy(paths, node)) await removeTraces(paths, node, options.onStep ?? (() => undefined));
+  if (node && !isLeftoverCopy(paths, node)) await removeTraces(paths, node, options);
   if (options.keepData) return { hadNode, isChanged: hadNode, left: [] };
   options.onStep?.("data");
   if (hadNode && !options.deleteVolumes) keepKeysOfBackups(paths);
@@ -116,20 +121,21 @@ function keepKeysOfBackups(paths: DataPaths): void {
  * Removes everything that a failed first start created, including the data directory if it was new. The keys that the
  * node joined with are kept, so that it can rejoin with the same token.
  */
-export async function undoFirstStart(dataDirectory: string, before: Before): Promise<void> {
+export async function undoFirstStart(dataDirectory: string, before: Before, cleanup?: FeatureCleanup): Promise<void> {
   const paths = dataPaths(dataDirectory);
   const node = readNodeFile(paths.node);
-  if (node) await removePodsAndNetwork(paths, node, () => undefined);
+  if (node) await removePodsAndNetwork(paths, node, () => undefined, cleanup);
   const keys = existsSync(join(paths.pki, "kubelet.key")) ? readdirSync(paths.pki).filter(isWorkerKey) : [];
   if (keys.length === 0) return removeNewState(paths.root, before);
   await removeNewState(paths.root, before, [paths.pki]);
   for (const name of readdirSync(paths.pki).filter((each) => !keys.includes(each))) rmSync(join(paths.pki, name));
 }
 
-async function removeTraces(paths: DataPaths, node: NodeFile, onStep: (what: string) => void): Promise<void> {
+async function removeTraces(paths: DataPaths, node: NodeFile, options: ResetOptions): Promise<void> {
+  const { onStep = () => undefined } = options;
   onStep("containers");
-  await removeLocalMachines({ folder: paths.providers, agentCommand: agentCommand() });
-  await removePodsAndNetwork(paths, node, onStep);
+  await options.cleanup?.removeMachines(paths);
+  await removePodsAndNetwork(paths, node, onStep, options.cleanup);
 }
 
 /** Volumes and images are kept. */
@@ -137,6 +143,7 @@ export async function removePodsAndNetwork(
   paths: DataPaths,
   node: NodeFile,
   onStep: (what: string) => void,
+  cleanup?: FeatureCleanup,
 ): Promise<void> {
   await endProcesses(findDetachedProcesses(paths));
   await destroyContainers(node.runtime as RuntimeName, paths);
@@ -152,13 +159,13 @@ export async function removePodsAndNetwork(
   if (!claim) return;
   try {
     onStep("network");
-    await removeDataplane(paths, node);
+    await removeDataplane(paths, node, cleanup);
   } finally {
     claim.release();
   }
 }
 
-async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> {
+async function removeDataplane(paths: DataPaths, node: NodeFile, cleanup: FeatureCleanup | undefined): Promise<void> {
   const world = createSystemWorld({ level: "error" });
   const { nodeName, podCidr, serviceCidr, dnsAddress } = node;
   const config = resolveConfig({ dataDir: paths.root, nodeName, podCidr, serviceCidr });
@@ -179,7 +186,7 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
   if (dataplanes[0]?.name !== "nftables") return;
   for (const cidr of cidrsOf(podCidr)) {
     new DestinationLog(cidr).destroy();
-    unpinSourceAddress(cidr);
+    await cleanup?.removeRules(cidr);
   }
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { FaultyDisk } from "#store/member/index.ts";
+import { server } from "#cmd/agent/server.ts";
 import { kubeletClock, kubeletProcess } from "../common/kubelet.ts";
 import { endNode, nodeIdentity, onStartedOffline } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.ts";
@@ -19,6 +20,7 @@ import { earlyPodNetwork } from "./membership/pod-network.ts";
 import { withoutQuorum, withQuorum } from "./offline-start.ts";
 import { openReplicaIo } from "./store/replica-io.ts";
 import { store } from "./store/store.ts";
+import { serverComposition } from "./composition.ts";
 
 /** Starts a server that has an offline cache and cannot reach its two peers, up to the wait for a quorum. */
 async function startWithoutQuorum(...standIns: readonly StandIn[]) {
@@ -41,6 +43,7 @@ async function startWithoutQuorum(...standIns: readonly StandIn[]) {
     ]),
   });
   runner.provide(nodeIdentity, new NodeIdentity(() => undefined, foundCluster(config), { isFirstStart: false }));
+  runner.provide(serverComposition, server);
   runner.provide(endNode, onFatal);
   runner.provide(onStartedOffline, () => events.push("pods run"));
   runner.provide(preparePodNetwork, async (podCidr) => ({ podCidr, addresses: chooseAddresses(config) }));

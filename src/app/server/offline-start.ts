@@ -3,14 +3,10 @@
  * server starts its subprocesses with the objects in their offline caches. Once the API is up, those subprocesses are
  * replaced in the same way as in an agent restart, so pods and ports are not interrupted.
  */
-import { ingressProcess } from "#features/ingress/app/process.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { addressWatch } from "../common/address-watch.ts";
-import { kubeletClock, kubeletProcess } from "../common/kubelet.ts";
 import { nodeAccess, onStartedOffline, podNetwork } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.ts";
-import { servicesProcess } from "../common/services.ts";
-import { type ComponentList, defineComponent, finished, type Health, started } from "../components/component.ts";
+import { defineComponent, finished, type Health, started } from "../components/component.ts";
 import { onHost } from "../components/on-host.ts";
 import { ownRunner } from "../components/runner.ts";
 import { connectToApi } from "../subprocesses/api-access.ts";
@@ -18,20 +14,22 @@ import { certificatesOfNode } from "./api/api-socket.ts";
 import { certificates } from "./certificates/certificates.ts";
 import { earlyPodNetwork } from "./membership/pod-network.ts";
 import { type NodeStore, store } from "./store/store.ts";
-
-const offlineComponents: ComponentList = [
-  addressWatch,
-  [kubeletProcess, servicesProcess],
-  kubeletClock,
-  ingressProcess,
-];
+import { serverComposition } from "./composition.ts";
 
 /** Calling `end` on the value stops the offline subprocesses. */
 export const withoutQuorum = defineComponent({
   name: "offline-start",
   runsIn: "agent",
-  needs: { runner: ownRunner, offlineMode, store, certificates, network: earlyPodNetwork, onStartedOffline },
-  start({ world, paths, runner, offlineMode, store, certificates, network, onStartedOffline }) {
+  needs: {
+    runner: ownRunner,
+    composition: serverComposition,
+    offlineMode,
+    store,
+    certificates,
+    network: earlyPodNetwork,
+    onStartedOffline,
+  },
+  start({ world, paths, runner, composition, offlineMode, store, certificates, network, onStartedOffline }) {
     const nested = runner.nested("agent");
     let hasBegun = false;
     let isOver = false;
@@ -48,7 +46,7 @@ export const withoutQuorum = defineComponent({
         proxyTransport: async () => async () => new Response(null, { status: 503 }),
       });
       hasBegun = true;
-      await nested.start(offlineComponents);
+      await nested.start(composition.offlineComponents);
       onStartedOffline();
     };
     let problem: Health;

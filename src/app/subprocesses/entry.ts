@@ -23,16 +23,11 @@ import { releaseMemoryWhenIdle } from "./release-memory.ts";
 
 type MethodsFor<Name extends SubprocessName> = (runner: ComponentRunner) => SubprocessMethods[Name];
 
-/** Each subprocess loads only its own code. */
-const subprocesses: { readonly [Name in SubprocessName]: () => Promise<MethodsFor<Name>> } = {
-  kubelet: async () => (await import("./kubelet/index.ts")).kubeletMethods,
-  services: async () => (await import("./services/index.ts")).servicesMethods,
-  ingress: async () => (await import("#features/ingress/app/subprocess.ts")).ingressMethods,
-};
+/** Loads the code of each subprocess. */
+export type SubprocessLoaders = { readonly [Name in SubprocessName]: () => Promise<MethodsFor<Name>> };
 
-const isSubprocess = (name: string): name is SubprocessName => Object.hasOwn(subprocesses, name);
-
-export async function runSubprocess([name = ""]: readonly string[]): Promise<void> {
+export async function runSubprocess(subprocesses: SubprocessLoaders, [name = ""]: readonly string[]): Promise<void> {
+  const isSubprocess = (word: string): word is SubprocessName => Object.hasOwn(subprocesses, word);
   if (!isSubprocess(name) || process.send === undefined)
     throw new Error('this command is internal to "agent up" and "agent join"');
   // Kill the kubelet when the agent dies, because an orphaned kubelet would conflict with the next agent's kubelet. The

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { createProgram } from "../program.ts";
+import { createProgram } from "#cmd/agent/commands.ts";
 import { bufferIo } from "../terminal/test-io.ts";
 import { completionAt } from "./completion-at.ts";
 

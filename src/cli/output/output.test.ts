@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { formatBytes } from "#lib/base/index.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { dryRunNote, formatData, formatList, nameOf } from "./format.ts";
 import { LinePrefixer } from "./lines.ts";
 import { formatTable, TablePrinter } from "./table.ts";
@@ -11,6 +12,7 @@ test("the long message of a node agent is shortened, and its remedy is not", () 
   const object = { kind: "Node", name: "m1" };
   expect(
     formatProblem(
+      problemCatalog,
       { code: "NodeAgentImpaired", severity: "warning", object, detail, remedy, id: "a", parameters: {} },
       0,
     ),

@@ -1,4 +1,4 @@
-/** The core controllers and their runner. `src/features/controllers.ts` adds the feature controllers. */
+/** The core controllers and their runner. `cmd/agent/controllers.ts` adds the feature controllers. */
 import type { ControllerDescriptor } from "./controller.ts";
 import * as list from "./list.ts";
 
@@ -6,4 +6,5 @@ export const coreControllers: readonly ControllerDescriptor[] = Object.values(li
 
 export { kubeletServingSigner } from "./certificates/plan.ts";
 export type { ControllerDescriptor, ControllerOptions, LoadBalancerOptions, PolicyRule } from "./controller.ts";
-export { type Controllers, runControllers, type StartControllersOptions } from "./run.ts";
+export { type ControllerSet, createControllerSet } from "./controller-set.ts";
+export type { Controllers } from "./run.ts";

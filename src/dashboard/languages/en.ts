@@ -1,15 +1,9 @@
 /** The English texts, which also define the type for all languages. */
-import { featureEnglish } from "#features/english.ts";
-import { problemDefinitions, type ProblemTexts } from "#features/problems.ts";
 
 const number = (count: number) => count.toLocaleString("en");
 const counted = (count: number, noun: string) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
 
-export type Texts = typeof english;
-
-export const english = {
-  ...featureEnglish,
-
+export const coreEnglish = {
   // Everywhere
   loading: "Loading…",
   nothingHere: "Nothing here.",
@@ -98,7 +92,6 @@ export const english = {
   // Overview
   problems: "Problems",
   problemCount: (count: number) => counted(count, "problem"),
-  problemTexts: problemDefinitions as ProblemTexts,
   consequences: "Consequences",
   severities: { critical: "Critical:", warning: "Warning:" },
   nothingWrong: "No problems found.",

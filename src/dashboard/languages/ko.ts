@@ -1,12 +1,10 @@
 /** The Korean texts. Terms are spelled as in the Korean documentation of Kubernetes. */
-import { featureKorean, featureProblemsKorean } from "#features/korean.ts";
-import type { ProblemTexts } from "#features/problems.ts";
-import type { Texts } from "./en.ts";
+import type { ComponentProblemCode, ProblemText } from "#api/problems/index.ts";
+import type { coreEnglish } from "./en.ts";
 
 const number = (count: number) => count.toLocaleString("ko");
 
-const problemTexts: ProblemTexts = {
-  ...featureProblemsKorean,
+export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, ProblemText>> = {
   ComponentStarting: {
     what: '{name} 노드가 아직 시작 중입니다. "{component}" 구성 요소가 대기하고 있습니다.',
     remedy: "기다리는 대상을 제공하세요. 그러면 노드가 시작을 계속합니다.",
@@ -265,9 +263,7 @@ const problemTexts: ProblemTexts = {
   },
 };
 
-export const korean: Texts = {
-  ...featureKorean,
-
+export const coreKorean: typeof coreEnglish = {
   // Everywhere
   loading: "불러오는 중…",
   nothingHere: "항목이 없습니다.",
@@ -355,7 +351,6 @@ export const korean: Texts = {
   // Overview
   problems: "문제",
   problemCount: (count) => `문제 ${number(count)}건`,
-  problemTexts,
   consequences: "이로 인한 문제",
   severities: { critical: "심각:", warning: "경고:" },
   nothingWrong: "발견된 문제가 없습니다.",

@@ -3,9 +3,10 @@ import { resourceReferences } from "#api/client/index.ts";
 import { warningsIn } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type ProblemCode, problemDefinitions } from "#features/problems.ts";
+import { problemDefinitions } from "#cmd/agent/problems.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
-import { languages, preferredLanguage } from "../languages/index.ts";
+import { korean } from "#cmd/dashboard/korean.ts";
+import { preferredLanguage } from "../languages/index.ts";
 import { drainPlan } from "./changes.ts";
 import { applicationOf, nameOfImage } from "./deploy-form.ts";
 import { fieldsOf } from "./fields.ts";
@@ -172,11 +173,11 @@ describe("languages", () => {
     expect([["", "de", "ko-KR", "en"], ["constructor"]].map(preferredLanguage)).toEqual(["ko", "en"]);
   });
 
-  test.each(Object.values(languages))("the problems in $name use only placeholders that exist", async ({ load }) => {
+  test("the Korean problem texts use only placeholders that exist", () => {
     const placeholders = (text: object): readonly string[] => JSON.stringify(text).match(/\{\w+\}/g) ?? [];
-    const translated = (await load()).problemTexts;
+    const translated = korean.problemTexts!;
     for (const [code, text] of Object.entries(problemDefinitions)) {
-      expect(placeholders(text)).toEqual(expect.arrayContaining([...placeholders(translated[code as ProblemCode])]));
+      expect(placeholders(text)).toEqual(expect.arrayContaining([...placeholders(translated[code]!)]));
     }
   });
 });

@@ -11,8 +11,6 @@ import { administrator, controllerUser, systemUser } from "#api/kubun/index.ts";
 import { type ApiServer, createApiServer, type Limits, type UserInfo } from "#apiserver/index.ts";
 import type { Controllers } from "#control/controllers/index.ts";
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
-import { additions } from "#features/api-server.ts";
-import { controllerPermissions, startControllers } from "#features/controllers.ts";
 import { type HollowNodes, type HollowOptions, startHollowNodes } from "#lab/hollow/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createCa, createKey, issueCertificate } from "#lib/pki/index.ts";
@@ -24,10 +22,12 @@ import {
   peerCertificate,
   startConsensusThread,
 } from "#store/member/index.ts";
+import type { ControlPlaneComposition } from "#app/index.ts";
 import { CallCounter } from "./calls.ts";
 
 export interface ControlPlaneOptions {
   readonly world: World;
+  readonly composition: ControlPlaneComposition;
   /** Empty directory for the store. */
   readonly directory: string;
   /** Number of store members. All run in this process and communicate over TLS. The API server uses the leader. */
@@ -102,7 +102,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
     },
     startControllers: (names) =>
       started(
-        startControllers({
+        options.composition.controllers.start({
           world,
           names,
           clientFor: (name) => clientAs(controllerUser(name)),
@@ -118,14 +118,14 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
   };
 }
 
-async function serve({ world, limits }: ControlPlaneOptions, { storage }: Member): Promise<ApiServer> {
+async function serve({ world, composition, limits }: ControlPlaneOptions, { storage }: Member): Promise<ApiServer> {
   const { key, publicKey } = createKey();
   const noKubelet = () => Promise.reject(new Error("simulated nodes have no kubelet to call"));
   const server = await createApiServer({
     world,
     storage,
     resources,
-    additions,
+    additions: composition.additions,
     serviceAccounts: { issuer: "https://kubernetes.default.svc", privateKeyPem: key, publicKeyPem: publicKey },
     serviceCidr: "172.16.0.0/16",
     nodePortRange: { first: 30_000, last: 32_767 },
@@ -142,7 +142,7 @@ async function serve({ world, limits }: ControlPlaneOptions, { storage }: Member
       platform: "linux",
     },
     kubelet: { request: noKubelet, upgrade: noKubelet },
-    controllerRules: controllerPermissions(),
+    controllerRules: composition.controllers.permissions(),
     // Some benchmarks run without the node controller, which removes the taint from new nodes.
     admission: { enable: [], disable: ["TaintNodesByCondition"] },
     limits,

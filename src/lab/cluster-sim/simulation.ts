@@ -2,7 +2,13 @@
  * One simulation run: deploys the workloads, injects faults while an administrator makes changes, heals the cluster,
  * and checks that it converges.
  */
-import { type Cluster, type Platform, resources, startClusterOn } from "#lab/library/index.ts";
+import {
+  type Cluster,
+  type Platform,
+  resources,
+  type SimulationComposition,
+  startClusterOn,
+} from "#lab/library/index.ts";
 import { type NetworkProfile, SeededRandom, type Simulator, Violation } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { checkAtRest, checkConverged } from "./convergence.ts";
@@ -17,7 +23,11 @@ const convergence = { timeout: "20m" };
 const rest = { timeout: "1m" };
 
 /** Runs one seed. Rejects with a Violation, or with a component's error. */
-export async function simulateCluster(platform: Platform, { seed, seconds, trace }: Parameters<Simulator>[0]) {
+export async function simulateCluster(
+  platform: Platform,
+  composition: SimulationComposition,
+  { seed, seconds, trace }: Parameters<Simulator>[0],
+) {
   const random = new SeededRandom(seed).fork("faults");
   const counts: Record<string, number> = {};
   let nowMs = () => 0;
@@ -29,6 +39,7 @@ export async function simulateCluster(platform: Platform, { seed, seconds, trace
   const servers = random.pick([1, 3, 3, 3]);
   await using cluster = await startClusterOn(
     platform,
+    composition,
     {
       seed,
       startTime,

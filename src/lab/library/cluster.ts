@@ -19,15 +19,18 @@ import { checkNodeOptions, nodesOf } from "./options.ts";
 import type { Platform } from "./platform.ts";
 import { openSocket } from "./socket.ts";
 import type { Cluster, ClusterClock, ClusterOptions, Duration, Fetch, NodeOptions } from "./types.ts";
+import type { SimulationComposition } from "./machine/composition.ts";
 
 /** Starts a cluster and waits until all nodes are schedulable. */
 export async function startClusterOn(
   platform: Platform,
+  composition: SimulationComposition,
   options: ClusterOptions,
   raftProfile?: NetworkProfile,
 ): Promise<Cluster> {
   const nodes = nodesOf(options);
   const cluster = new SimulatedCluster(platform, options, {
+    composition,
     credentials: await platform.createCredentials(),
     raftProfile,
   });
@@ -55,7 +58,11 @@ class SimulatedCluster implements Cluster {
   readonly #onMessage: ClusterOptions["onMessage"];
   readonly #listeners = new AsyncDisposableStack();
 
-  constructor(platform: Platform, options: ClusterOptions, more: Pick<MachinesOptions, "credentials" | "raftProfile">) {
+  constructor(
+    platform: Platform,
+    options: ClusterOptions,
+    more: Pick<MachinesOptions, "composition" | "credentials" | "raftProfile">,
+  ) {
     const { outside } = platform;
     const { onLog } = options;
     const timeline = new DrivenTimeline(platform);

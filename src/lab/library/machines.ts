@@ -4,8 +4,10 @@ import { Machine } from "./machine/machine.ts";
 import { Network } from "./machine/network.ts";
 import type { Surroundings } from "./machine/surroundings.ts";
 import type { NodeOptions } from "./types.ts";
+import type { SimulationComposition } from "./machine/composition.ts";
 
 export interface MachinesOptions extends Omit<Surroundings, "machines" | "raftNetwork"> {
+  readonly composition: SimulationComposition;
   /** By default, Raft messages have no latency and are never lost, so writes succeed while the clock is paused. */
   readonly raftProfile?: NetworkProfile;
 }
@@ -26,11 +28,13 @@ export class Machines {
   readonly all: Machine[] = [];
   readonly network: Network;
   readonly #surroundings: Surroundings;
+  readonly #composition: SimulationComposition;
 
-  constructor({ raftProfile: profile = flawless, ...options }: MachinesOptions) {
+  constructor({ composition, raftProfile: profile = flawless, ...options }: MachinesOptions) {
     const { timeline, random } = options;
     const raftNetwork = new SimNetwork({ timeline, random: random.fork("raft"), profile });
     this.#surroundings = { ...options, raftNetwork, machines: this.all };
+    this.#composition = composition;
     this.network = new Network(this.#surroundings);
   }
 
@@ -46,7 +50,12 @@ export class Machines {
     const { name = `node-${id}` } = options;
     if (id > machinesMax) throw new RangeError(`a simulated cluster has at most ${machinesMax} nodes`);
     if (this.all.some((each) => each.name === name)) throw new Error(`the cluster already has a node named ${name}`);
-    const machine = new Machine(this.#surroundings, this.network, { ...options, id, name, isServer });
+    const machine = new Machine(this.#surroundings, this.network, this.#composition, {
+      ...options,
+      id,
+      name,
+      isServer,
+    });
     this.all.push(machine);
     return machine;
   }

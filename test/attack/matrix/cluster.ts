@@ -1,9 +1,9 @@
 /** An API server and a kubelet for the matrix, with every kind served and the objects of the node n1. */
 import { createClient } from "#api/client/index.ts";
 import { snapshotDefinitions } from "#api/index.ts";
-import { ownDefinitions } from "#features/api-server.ts";
+import { ownDefinitions } from "#cmd/agent/api-server.ts";
 import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts";
-import { controllerPermissions } from "#features/controllers.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
 import { checkRoutes } from "#features/health/node/index.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
@@ -24,7 +24,7 @@ const reached = async () => new Response("reached");
 export async function startMatrixServer(): Promise<AttackedServer> {
   const api = await startAttacked({
     audit: undefined,
-    controllerRules: controllerPermissions(),
+    controllerRules: controllerSet.permissions(),
     extension: () => reached,
     mountedApis: [registryApi(reached)],
     isAccepted: async () => true,

@@ -1,7 +1,7 @@
 /** The built-in identities: the columns of the authorization matrix. */
 import { controllerManager, controllerUser, nodeUser, systemUser } from "#api/kubun/index.ts";
 import type { CertificateUser } from "#apiserver/index.ts";
-import { controllerPermissions } from "#features/controllers.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
 import { actors } from "../api-server.ts";
 
 const user = (username: string): CertificateUser => ({ username, groups: [] });
@@ -30,5 +30,5 @@ export const identities: ReadonlyMap<string, CertificateUser | undefined> = new 
   ["autoscaler", systemUser("system:node-autoscaler")],
   ["alerts", systemUser("system:alerts")],
   ["informers", controllerManager],
-  ...[...controllerPermissions().keys()].toSorted().map((name) => [name, controllerUser(name)] as const),
+  ...[...controllerSet.permissions().keys()].toSorted().map((name) => [name, controllerUser(name)] as const),
 ]);

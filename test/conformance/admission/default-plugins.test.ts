@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { enabledPlugins } from "#apiserver/admission/enabled-plugins.ts";
 import { allPlugins } from "#apiserver/admission/index.ts";
 import type { PluginContext } from "#apiserver/admission/plugin.ts";
-import { additions } from "#features/api-server.ts";
+import { additions } from "#cmd/agent/api-server.ts";
 import upstream from "../../testdata/upstream.json";
 
 /** Upstream's default plugins that kubun does not have, with the reason. */

@@ -4,9 +4,10 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { manifestsOf } from "#api/application/index.ts";
-import { languages } from "#dashboard/languages/index.ts";
-import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#lab/library/platforms/node.ts";
+import { loadTexts, type Texts } from "#dashboard/languages/index.ts";
+import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#cmd/library/node.ts";
 import { cachedTool } from "#scripts/tools.ts";
+import { translations } from "#cmd/dashboard/translations.ts";
 import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
@@ -131,12 +132,12 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
     ["ko", "dark"],
   ] as const)("in %s", (locale, colorScheme) => {
     const project = `blog-${locale}`;
-    let t: Awaited<ReturnType<typeof languages.en.load>>;
+    let t: Texts;
     let own: Visit;
     let page: Page;
 
     beforeAll(async () => {
-      t = await languages[locale].load();
+      t = await loadTexts(translations, locale);
       own = await visit(browser, `${server.url}compose`, { locale, colorScheme });
       page = own.page;
     });

@@ -1,5 +1,5 @@
 /** Serves the dashboard's bundle in front of an in-process cluster, so that a browser test needs no binary and no root. */
-import type { Cluster } from "#lab/library/platforms/node.ts";
+import type { Cluster } from "#cmd/library/node.ts";
 import { buildDashboard } from "#scripts/dashboard.ts";
 
 interface Stream {

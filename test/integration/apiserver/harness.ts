@@ -1,7 +1,7 @@
 /** An API server with an in-memory store, for tests that act as clients. */
 import { generateKeyPairSync } from "node:crypto";
 import { resources } from "#api/index.ts";
-import { additions } from "#features/api-server.ts";
+import { additions } from "#cmd/agent/api-server.ts";
 import type { Clock, World } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";

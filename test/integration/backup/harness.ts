@@ -34,8 +34,8 @@ import {
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import type { Repository } from "#features/backup/restic/index.ts";
-import { alwaysOnControllers } from "#features/controllers.ts";
-import { type ClusterState, findProblems, problemSources } from "#features/problems.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
+import { type ClusterState, problemCatalog, problemSources } from "#cmd/agent/problems.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -45,7 +45,7 @@ import { FakeRestic } from "./fake-restic.ts";
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, secrets } = resourceReferences;
 const ofStatus = { type: "merge", subresource: "status" } as const;
 const controllerNames = [
-  ...alwaysOnControllers,
+  ...controllerSet.alwaysOn,
   "service-account-controller",
   "backup-controller",
   "backup-copy-check-controller",
@@ -250,9 +250,9 @@ export class BackupCluster implements AsyncDisposable {
     for (const key of keys.filter((each) => /^(backup|restores|nodes|pods|persistent)/.test(each))) {
       state[key] = (await this.#cluster.api.call("GET", problemSources[key].path)).body.items;
     }
-    return findProblems(state, { nowMs: this.clock.now() }).filter(
-      ({ code }) => /Backup|Restore/.test(code) && code !== "BackupNotVerified",
-    );
+    return problemCatalog
+      .find(state, { nowMs: this.clock.now() })
+      .filter(({ code }) => /Backup|Restore/.test(code) && code !== "BackupNotVerified");
   }
 
   async #start(nodeNames: readonly string[]): Promise<void> {

@@ -5,6 +5,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { runApi, runMillion, runReconcile, runScheduler, workloads } from "#lab/bench/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { type Report, reportApi, reportMillion } from "#lab/bench/report.ts";
+import { loadControlPlane } from "#cmd/agent/composition.ts";
 
 function expectWords(report: Report, ofVerdict: string): void {
   expect(JSON.stringify(report)).not.toMatch(/undefined|NaN|null|P\d\d/);
@@ -12,9 +13,11 @@ function expectWords(report: Report, ofVerdict: string): void {
 }
 
 const root = testFolder();
+const composition = await loadControlPlane();
 
 const common = (name: string, members: 1 | 3 = 1) => ({
   world: createSystemWorld({ level: "error" }),
+  composition,
   directory: join(root, name),
   members,
   batches: true,

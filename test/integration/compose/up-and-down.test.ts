@@ -7,7 +7,7 @@ import type { DownOptions } from "#features/compose/api/run/down.ts";
 import { deleteObject, listObjects } from "#features/compose/api/run/objects.ts";
 import type { UpOptions } from "#features/compose/api/run/up.ts";
 import { convert } from "#features/compose/api/test-project.ts";
-import { type Cluster, startCluster } from "#lab/library/platforms/node.ts";
+import { type Cluster, startCluster } from "#cmd/library/node.ts";
 import { newPod } from "../controllers/cluster.ts";
 import { claimOf, failure } from "../controllers/storage-objects.ts";
 

@@ -18,7 +18,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import type { ControllerOptions, Controllers } from "#control/controllers/index.ts";
 import { startScheduler, type Scheduler } from "#control/scheduler/index.ts";
-import { controllerPermissions, type FeatureControllerOptions, startControllers } from "#features/controllers.ts";
+import { controllerSet, type FeatureControllerOptions } from "#cmd/agent/controllers.ts";
 import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { testAuthority } from "../../support/test-authority.ts";
@@ -73,7 +73,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const world = options.world ?? createSystemWorld({ level: process.env["TEST_LOG"] === "1" ? "debug" : "error" });
   // New nodes keep the taint until the node controller removes it.
   const admission = { enable: [], disable: options.controllers ? [] : ["TaintNodesByCondition"] };
-  const server = await startServer({ world, controllerRules: controllerPermissions(), admission });
+  const server = await startServer({ world, controllerRules: controllerSet.permissions(), admission });
   const transportAs =
     (user: UserInfo, watchDelayMs = 0): Transport =>
     async (request) =>
@@ -92,7 +92,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   };
 
   const launchControllers = () =>
-    startControllers({
+    controllerSet.start({
       names: options.controllerNames,
       clientFor: (name) => component(controllerUser(name)),
       world,

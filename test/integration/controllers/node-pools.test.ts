@@ -4,7 +4,7 @@ import { createClient, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, findCondition, localVolumeDriver, snapshotDefinitions, snapshotResources } from "#api/index.ts";
 import { type NodePool, nodePools } from "#features/autoscaler/api/index.ts";
 import { NodeAutoscaler, type Provider } from "#features/autoscaler/controllers/index.ts";
-import { findProblems } from "#features/problems.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newDeployment, newNode, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
@@ -103,7 +103,7 @@ test("a halt and a kept machine are conditions, Events and problems, and their r
       async () => {
         const metadata = { annotations: { asked: String(performance.now()) } };
         const pool = await client.get(nodePools, { name: "p" });
-        const problems = findProblems({ nodePools: [pool] }, { nowMs: Date.now(), graceMs: 0 });
+        const problems = problemCatalog.find({ nodePools: [pool] }, { nowMs: Date.now(), graceMs: 0 });
         if (problems.some((each) => each.code === code && each.detail?.includes(detail))) return true;
         await client.patch(nodePools, { name: "p" }, { metadata }, { type: "merge" });
         return false;

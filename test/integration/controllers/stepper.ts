@@ -18,7 +18,7 @@ import { isConditionTrue, type KubeObject } from "#api/index.ts";
 import { controllerUser } from "#api/kubun/index.ts";
 import type { ControllerContext, ControllerDescriptor, ControllerParts } from "#control/controllers/controller.ts";
 import type { ServedKinds } from "#control/controllers/shared/served-kinds.ts";
-import { alwaysOnControllers, type FeatureControllerOptions } from "#features/controllers.ts";
+import { controllerSet, type FeatureControllerOptions } from "#cmd/agent/controllers.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { until } from "../../support/eventually.ts";
@@ -39,7 +39,7 @@ export class SharedApi {
         world: { ...createSystemWorld({ level: "error" }), clock },
         // These controllers establish the bundled CRDs, and create the ServiceAccounts that pods need.
         controllers: true,
-        controllerNames: [...alwaysOnControllers, "service-account-controller"],
+        controllerNames: [...controllerSet.alwaysOn, "service-account-controller"],
       });
       await until(async () => {
         const { items } = await this.client.list(resourceReferences.customResourceDefinitions, {});

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createClient, createInformer, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, formatTime } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { findProblems } from "#features/problems.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import { Registry } from "#features/registry/server/entry.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
@@ -100,7 +100,9 @@ export async function startCluster(names: readonly string[]) {
   /** Returns the image problems that `agent status` would show in ten minutes. */
   async function problems() {
     const state = { nodes: [...nodeInformer.list()], clusterImages: (await administrator.list(clusterImages)).items };
-    return findProblems(state, { nowMs: Date.now() + 600_000 }).filter(({ object }) => object.kind === "ClusterImage");
+    return problemCatalog
+      .find(state, { nowMs: Date.now() + 600_000 })
+      .filter(({ object }) => object.kind === "ClusterImage");
   }
 
   await establish(api, "clusterimages.kubun.dev");

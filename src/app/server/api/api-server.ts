@@ -12,10 +12,6 @@ import {
 import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
 import { readCertificateList } from "#cluster/certificates/index.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
-import { additions } from "#features/api-server.ts";
-import { alwaysOnControllers, controllerPermissions } from "#features/controllers.ts";
-import { featureMetrics } from "#features/metrics.ts";
-import { imageRegistry } from "#features/registry/app/index.ts";
 import { splitHostPort } from "#lib/base/index.ts";
 import { LoopLag } from "#lib/metrics/index.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
@@ -52,6 +48,7 @@ import { auditLog } from "./audit.ts";
 import { componentStatuses } from "./component-statuses.ts";
 import { administrator, type LocalCaller, localClient, nodeState, nodeUser } from "./identities.ts";
 import { builtWebAssets } from "./web-assets.ts";
+import { hostExtensions, serverComposition } from "../composition.ts";
 
 export const loopLag = defineHostComponent({
   name: "event-loop-lag",
@@ -81,7 +78,8 @@ const needs = {
   access: accessSettings,
   loopLag,
   componentMetrics,
-  imageRegistry,
+  composition: serverComposition,
+  extensions: hostExtensions,
   nodes: nodeConnections,
   users: credentialRegistry,
 };
@@ -119,9 +117,7 @@ export const apiServerHostOptions = onHost(
           users: context.users,
           readEndpoints: () => apiEndpointsOf(readNodeFile(paths.node)!),
           answersAt,
-          // Imported lazily, because nodes rarely leave.
-          findLeaveBlockers: async (client, facts) =>
-            (await import("#features/backup/app/leave-blockers.ts")).findLeaveBlockers(client, facts),
+          findLeaveBlockers: context.extensions.findLeaveBlockers,
           nodeState: (name) => nodeState(api, name),
           readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
           readSnapshotSchedule: () => snapshots.status(),
@@ -129,7 +125,7 @@ export const apiServerHostOptions = onHost(
         }),
       clusterId: identity.cluster.clusterId,
       apiAddress: () => identity.cluster.apiAddress?.address,
-      mountedApis: [context.imageRegistry],
+      mountedApis: context.extensions.mountedApis,
       webAssets: config.disabled.has("web") ? undefined : builtWebAssets(),
       version: versionInfo,
       kubelet: createKubeletConnector(kubeletClientTls(pki)),
@@ -143,11 +139,8 @@ export const apiServerHostOptions = onHost(
         const own = await nodeMetrics(store, context.loopLag.histogram(), runner.restarts, nodes);
         const schedule = scheduleMetrics(await snapshots.status());
         const client = localClient(server(), { user: administrator, userAgent: "agent" });
-        const listed = await Promise.all([
-          context.componentMetrics.format(),
-          ...featureMetrics.map((format) => format(world, { client, store })),
-        ]);
-        return own + encryption.metrics() + schedule + listed.join("");
+        const listed = await Promise.all([context.componentMetrics.format(), context.extensions.formatMetrics(client)]);
+        return own + encryption.metrics() + schedule + listed.flat().join("");
       },
     };
   },
@@ -159,6 +152,7 @@ export const apiServer = defineComponent({
   needs: { ...needs, apiServerHostOptions, localClient },
   async start(context): Promise<Started<LocalApiServer>> {
     const { world, config, addresses, store, history, encryption, audit, access } = context;
+    const { additions, controllers } = context.composition;
     const server: ApiServer = await createApiServer({
       ...context.apiServerHostOptions(context, () => server),
       world,
@@ -178,7 +172,7 @@ export const apiServer = defineComponent({
       },
       advertise: { addresses: [addresses.advertise], port: config.apiPort },
       isOneOfSeveral: true,
-      controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
+      controllerRules: controllers.permissions(config.isApiOnly ? controllers.alwaysOn : undefined),
       isPlain: config.isApiOnly,
       admission: admissionSettings(config),
       defaultTolerationSeconds: {

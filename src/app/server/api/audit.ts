@@ -1,29 +1,35 @@
 /** Opens a server's audit log according to its flags. */
 import { loadKubeconfig } from "#api/client/io.ts";
 import { type AuditSettings, openAuditLog } from "#apiserver/index.ts";
-import { controllerPermissions } from "#features/controllers.ts";
 import type { World } from "#lib/base/index.ts";
+import type { ControllerSet } from "#control/controllers/index.ts";
 import { defineHostComponent, started } from "../../components/component.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { controllerUser } from "./identities.ts";
+import { serverComposition } from "../composition.ts";
 
 /** The value is undefined if the audit log is off. */
 export const auditLog = defineHostComponent({
   name: "audit-log",
   runsIn: "agent",
-  async start({ world, config }) {
-    const opened = await openAudit(world, config);
+  needs: { composition: serverComposition },
+  async start({ world, config, composition }) {
+    const opened = await openAudit(world, config, composition.controllers);
     return started(opened?.log, () => opened?.close());
   },
 });
 
 /** Returns undefined if auditing is off. Rejects with `ConfigError`. */
-export async function openAudit(world: World, config: NodeConfig): ReturnType<typeof openAuditLog> {
+export async function openAudit(
+  world: World,
+  config: NodeConfig,
+  controllers: ControllerSet,
+): ReturnType<typeof openAuditLog> {
   const { auditPolicyFile: policyFile, auditLogPath: path } = config;
   const webhook = await webhookOf(config);
   try {
-    return await openAuditLog(world, { policyFile, log: logOf(config), webhook, parts: ownUsers() });
+    return await openAuditLog(world, { policyFile, log: logOf(config), webhook, parts: ownUsers(controllers) });
   } catch (error) {
     const advice = 'choose another --audit-log-path, or set it to "off"';
     throw new ConfigError(`the audit log ${path} cannot be written: ${(error as Error).message}; ${advice}`, {
@@ -94,11 +100,11 @@ async function webhookCall(path: string): Promise<(body: string) => Promise<void
   };
 }
 
-const ownUsers = (): readonly string[] => [
+const ownUsers = (controllers: ControllerSet): readonly string[] => [
   "system:kube-controller-manager",
   "system:kube-scheduler",
   "system:kube-proxy",
   "system:dns",
   "system:alerts",
-  ...[...controllerPermissions().keys()].map((name) => controllerUser(name).username),
+  ...[...controllers.permissions().keys()].map((name) => controllerUser(name).username),
 ];

@@ -1,5 +1,4 @@
 /** Requests a pod CIDR from the cluster if this server does not know its own yet. */
-import { startControllers } from "#features/controllers.ts";
 import { LeaderTaskRunner } from "#store/cluster/index.ts";
 import { nodeClient, nodeIdentity, podNetwork } from "../../common/node.ts";
 import { findPodCidr, preparePodNetwork } from "../../common/pod-network.ts";
@@ -10,6 +9,7 @@ import { apiServer, type LocalApiServer } from "../api/api-server.ts";
 import { controllerUser } from "../api/identities.ts";
 import { type NodeStore, store } from "../store/store.ts";
 import { earlyPodNetwork } from "./pod-network.ts";
+import { serverComposition, type ServerComposition } from "../composition.ts";
 
 export const serverPodNetwork = defineComponent({
   name: "pod-cidr",
@@ -21,16 +21,17 @@ export const serverPodNetwork = defineComponent({
     client: nodeClient,
     store,
     apiServer,
+    composition: serverComposition,
     preparePodNetwork,
   },
   provides: podNetwork,
   async start(
-    { world, config, early, identity, subprocesses, client, store, apiServer, preparePodNetwork },
+    { world, config, early, identity, subprocesses, client, store, apiServer, composition, preparePodNetwork },
     lifecycle,
   ) {
     if (early !== undefined) return started(early);
     await using _allocator = hasRealPods(config)
-      ? allocateWhileLeading({ world, config, store, apiServer })
+      ? allocateWhileLeading({ world, config, store, apiServer, composition })
       : undefined;
     const podCidr = await findPodCidr({ world, config, client }, lifecycle);
     return started(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
@@ -42,11 +43,11 @@ export const serverPodNetwork = defineComponent({
  * a pod CIDR. This server may win the election before it has a CIDR, for example after a restore under a new node name.
  * In that case it runs only the CIDR allocator until it has received its own CIDR.
  */
-function allocateWhileLeading({ world, config, store, apiServer }: AllocatorOptions): AsyncDisposable {
+function allocateWhileLeading({ world, config, store, apiServer, composition }: AllocatorOptions): AsyncDisposable {
   const terms = new LeaderTaskRunner({
     world,
     async start(leaderKey) {
-      return startControllers({
+      return composition.controllers.start({
         world,
         names: ["node-ipam-controller"],
         clientFor: (name) =>
@@ -65,6 +66,7 @@ function allocateWhileLeading({ world, config, store, apiServer }: AllocatorOpti
 }
 
 interface AllocatorOptions extends Pick<Environment, "world" | "config"> {
+  readonly composition: ServerComposition;
   readonly store: NodeStore;
   readonly apiServer: LocalApiServer;
 }

@@ -1,5 +1,6 @@
 import type { Node } from "#api/types/core.v1.ts";
-import type { Environment } from "../../components/component.ts";
+import type { KubeletExtension } from "#node/kubelet/index.ts";
+import { type ComponentList, defineSlot, type Environment } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import type { kubeletReacher } from "./reach-kubelet.ts";
 
@@ -12,3 +13,12 @@ export interface KubeletEnvironment extends Pick<Environment, "config" | "paths"
   readonly nodeAuthorities: () => string;
   readonly reachNode: ReturnType<typeof kubeletReacher>;
 }
+
+/** What features add to the kubelet subprocess. */
+export interface KubeletComposition {
+  /** These start after the core components. */
+  readonly components: ComponentList;
+  readonly extensions: readonly ((environment: KubeletEnvironment) => KubeletExtension)[];
+}
+
+export const kubeletComposition = defineSlot<KubeletComposition>("kubelet-composition");

@@ -1,5 +1,4 @@
 /** The kubelet subprocess, which also runs the container runtime, the pod network and NetworkPolicy enforcement. */
-import { podNetworkProbe } from "#features/health/app/pod-network/probe.ts";
 import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import { offlineCacheIn } from "../offline-cache.ts";
@@ -12,6 +11,7 @@ import { localView } from "./local-view.ts";
 import { allNodes, networkPolicies, peerRoutes } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup, ownPodCidr } from "./setup.ts";
+import { kubeletComposition, type KubeletComposition } from "./environment.ts";
 
 /** This list runs first, and needs no API server. */
 export const runtimeComponents: ComponentList = [containerRuntime];
@@ -27,10 +27,10 @@ export const kubeletComponents: ComponentList = [
   nodeAgents,
   hostRepair,
   cniConfiguration,
-  podNetworkProbe,
 ];
 
-export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
+export function kubeletMethods(runner: ComponentRunner, composition: KubeletComposition): KubeletMethods {
+  runner.provide(kubeletComposition, composition);
   let prepared: Promise<void> | undefined;
   return {
     async prepare(podCidr) {
@@ -40,7 +40,7 @@ export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
     },
     async start(setup) {
       runner.provide(kubeletSetup, setup);
-      await runner.start(kubeletComponents);
+      await runner.start([...kubeletComponents, ...composition.components]);
     },
     useCertificates(tls) {
       runner.get(kubelet).useCertificates(tls);

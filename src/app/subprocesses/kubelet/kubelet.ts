@@ -2,7 +2,6 @@
 import { RequestMetrics } from "#api/client/index.ts";
 import { serverLabel } from "#api/index.ts";
 import { isKubeletClientQuarantined } from "#cluster/credential-rotation/io.ts";
-import { kubeletExtensions } from "#features/kubelet.ts";
 import { repeat, untilAborted } from "#lib/base/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
@@ -35,6 +34,7 @@ import { allNodes, networkPolicies } from "./network.ts";
 import { kubeletReacher } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
+import { kubeletComposition } from "./environment.ts";
 
 /** Upstream's lease duration. With such a long grace period, a heartbeat every second would only cost CPU time. */
 const leaseOnlySecondsMin = 40;
@@ -51,9 +51,10 @@ export const kubelet = defineComponent({
     images: sharedImages,
     policies: whileRunning(networkPolicies),
     runner: ownRunner,
+    composition: kubeletComposition,
   },
   async start(
-    { world, config, paths, print, cache, setup, agent, runtime, nodes, images, policies, runner },
+    { world, config, paths, print, cache, setup, agent, runtime, nodes, images, policies, runner, composition },
     { signal, isBlockedBy },
   ) {
     const { role, addresses, api } = setup;
@@ -112,7 +113,7 @@ export const kubelet = defineComponent({
         from: await reachNode(from),
         tls: { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key },
       }),
-      extensions: kubeletExtensions.map((create) =>
+      extensions: composition.extensions.map((create) =>
         create({
           config,
           paths,

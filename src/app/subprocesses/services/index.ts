@@ -5,7 +5,7 @@ import { offlineCacheIn } from "../offline-cache.ts";
 import { processMetrics } from "../process-metrics.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
-import { loneAnnouncer, proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
+import { httpProxyPorts, type HttpProxyPorts, loneAnnouncer, proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
 import { proxyStatus } from "./proxy-status.ts";
 
 export const servicesComponents: ComponentList = [
@@ -16,8 +16,9 @@ export const servicesComponents: ComponentList = [
   proxyStatus,
 ];
 
-export const servicesMethods = (runner: ComponentRunner): SubprocessMethods["services"] => ({
+export const servicesMethods = (runner: ComponentRunner, ports: HttpProxyPorts): SubprocessMethods["services"] => ({
   async start({ proxy, dns }) {
+    runner.provide(httpProxyPorts, ports);
     runner.provide(proxyAccess, proxy);
     runner.provide(dnsAccess, dns);
     await runner.start(servicesComponents);

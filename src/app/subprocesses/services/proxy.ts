@@ -1,14 +1,13 @@
 /** Runs the Service proxy, its outlier detection, and the announcer for load balancer addresses. */
-import { createInformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
+import { createInformerSet, type InformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
 import { serviceTraffic } from "#api/index.ts";
-import { portsOfHttpProxy } from "#features/ingress/app/service-proxy.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
 import { neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
 import { listenersOf } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
-import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
+import { ConnectionMeter, createProxy, type ProxyOptions, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { hasBuiltInNetwork, lacksProxy } from "../../config/features.ts";
@@ -17,6 +16,7 @@ import { agentLink } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { startOutlierDetector } from "./outliers.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
 
 export const proxyAccess = defineSlot<ApiAccess>("proxy-access");
 
@@ -33,13 +33,24 @@ export const sharedNodes = defineComponent({
   },
 });
 
+/** Returns the ports that the Service proxy must leave to the node's HTTP proxy. */
+export type HttpProxyPorts = (config: NodeConfig, informers: InformerSet) => ProxyOptions["httpProxy"];
+
+export const httpProxyPorts = defineSlot<HttpProxyPorts>("http-proxy-ports");
+
 export const serviceProxy = defineComponent({
   name: "proxy",
   runsIn: "services",
   isEnabled: ({ disabled }) => !disabled.has("proxy"),
-  needs: { cache: offlineCache, api: proxyAccess, nodes: sharedNodes, agent: agentLink },
+  needs: {
+    cache: offlineCache,
+    api: proxyAccess,
+    nodes: sharedNodes,
+    agent: agentLink,
+    portsOfHttpProxy: httpProxyPorts,
+  },
   onError: "restart",
-  async start({ world, config, paths, print, cache, api, nodes, agent }, { signal }) {
+  async start({ world, config, paths, print, cache, api, nodes, agent, portsOfHttpProxy }, { signal }) {
     const { nodeName } = config;
     const dataplanes = await createDataplanes({
       world,

@@ -1,5 +1,13 @@
 /** `agent install`: installs a node as a systemd service. */
-import { dataPaths, loadInstall, type NodeConfig, type NodeSettings, readNodeFile, resolveConfig } from "#app/index.ts";
+import {
+  dataPaths,
+  loadInstall,
+  type NodeComposition,
+  type NodeConfig,
+  type NodeSettings,
+  readNodeFile,
+  resolveConfig,
+} from "#app/index.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -20,9 +28,9 @@ const syntax = defineCommand(
   .examples("sudo dist/agent install", "sudo dist/agent install --join 10.0.0.5 --token-file token")
   .needsLinux();
 
-export function installCommand(isMachineFit?: IsMachineFit): CommandDefinition {
+export function installCommand(composition: NodeComposition, isMachineFit?: IsMachineFit): CommandDefinition {
   return syntax.runs((io, options) =>
-    installNode(io, {
+    installNode(io, composition, {
       settings: nodeSettingsOf(options),
       peer: options.join,
       binDirectory: options.binDir,
@@ -46,12 +54,14 @@ interface InstallRequest {
 /** Returns the exit code. */
 export async function installNode(
   io: Io,
+  composition: NodeComposition,
   { settings, peer, binDirectory, isMachineFit }: InstallRequest,
 ): Promise<number> {
   const token = readToken(await resolveConfig(settings));
   const installer = await loadInstall();
   const installation = await installer.planInstallation({ settings, peer, token, binDirectory, warn: io.error });
   const { config, program, joining } = installation;
+  await composition.checkConfig(config);
   if (isMachineFit && !(await isMachineFit(io, config, joining?.peer))) {
     io.error("Nothing was installed. Fix the failed checks, or pass --no-check.\n");
     return 1;

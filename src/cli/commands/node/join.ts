@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
-import { dataPaths, type NodeSettings, readNodeFile, resolveConfig } from "#app/index.ts";
+import { dataPaths, type NodeComposition, type NodeSettings, readNodeFile, resolveConfig } from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
-import { defineCommand } from "../../program/syntax.ts";
+import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { readToken } from "./join-token.ts";
 import { up } from "./up.ts";
 
-export const joinCommand = defineCommand(
+const syntax = defineCommand(
   "join [peer[:port]]",
   "start a node that joins an existing cluster",
   "Start a node that joins a cluster through any of its nodes. The cluster decides whether it becomes a server " +
@@ -19,23 +19,30 @@ export const joinCommand = defineCommand(
     "sudo agent join 10.0.0.5 --token-file token",
     "sudo agent join 10.0.0.5 --token-file token --role worker --label disk=ssd",
   )
-  .needsLinux()
-  .runs((io, peer, options) => join(io, peer, nodeSettingsOf(options)));
+  .needsLinux();
+
+export const joinCommand = (composition: NodeComposition): CommandDefinition =>
+  syntax.runs((io, peer, options) => join(io, composition, peer, nodeSettingsOf(options)));
 
 /** A first start needs the peer and a token. A restart uses them only if the node is no longer a member. */
-async function join(io: Io, peer: string | undefined, settings: NodeSettings): Promise<number> {
+async function join(
+  io: Io,
+  composition: NodeComposition,
+  peer: string | undefined,
+  settings: NodeSettings,
+): Promise<number> {
   const config = await resolveConfig(settings);
   const hasNode = readNodeFile(dataPaths(config.dataDirectory).node) !== undefined;
   // The token file is often deleted after the first start.
   const isTokenGone =
     hasNode && config.token === undefined && (config.tokenFile ?? "-") !== "-" && !existsSync(config.tokenFile!);
-  if (hasNode && peer === undefined) return up(io, settings);
+  if (hasNode && peer === undefined) return up(io, composition, settings);
   const token = isTokenGone ? undefined : readToken(config);
-  if (hasNode) return up(io, token ? { ...settings, token } : settings, peer);
+  if (hasNode) return up(io, composition, token ? { ...settings, token } : settings, peer);
   if (peer === undefined)
     throw new UsageError("specify any node of the cluster: agent join 10.0.0.5 --token-file token");
   if (token === undefined) {
     throw new UsageError('a new node needs a token; create one with "agent token create" on a server');
   }
-  return up(io, { ...settings, token }, peer);
+  return up(io, composition, { ...settings, token }, peer);
 }

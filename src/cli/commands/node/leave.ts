@@ -6,6 +6,7 @@ import {
   defaultDataDirectory,
   loadRemoval,
   loadStop,
+  type NodeComposition,
   readNodeFile,
   resetNode,
 } from "#app/index.ts";
@@ -15,7 +16,7 @@ import { parseDuration } from "../../arguments/duration.ts";
 import { followMoves } from "../../changes/follow-moves.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
-import { dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
+import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
@@ -40,7 +41,8 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const leaveCommand = syntax.runs(leave);
+export const leaveCommand = (composition: NodeComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => leave(io, composition, ...input));
 
 interface Leaving extends Options {
   readonly dataDirectory: string;
@@ -51,7 +53,7 @@ interface Leaving extends Options {
 const pollMs = 500;
 
 /** Returns the exit code. */
-async function leave(io: Io, options: Options): Promise<number> {
+async function leave(io: Io, { cleanup }: NodeComposition, options: Options): Promise<number> {
   const { keepVolumes, deleteVolumes } = options;
   if (keepVolumes && deleteVolumes)
     throw new UsageError("--keep-volumes and --delete-volumes contradict each other; use only one");
@@ -92,7 +94,7 @@ async function leave(io: Io, options: Options): Promise<number> {
   io.out("The node has left its cluster.\n");
 
   if (deleteVolumes) {
-    const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes });
+    const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes, cleanup });
     reportLeftPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
   } else {
     await reportKeptData(io, dataDirectory);

@@ -1,9 +1,9 @@
 /** `agent reset`: stops the node's containers and removes its mounts, devices, rules and state. */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import { defaultDataDirectory, resetNode } from "#app/index.ts";
+import { defaultDataDirectory, type NodeComposition, resetNode } from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
-import { dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
+import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
@@ -24,7 +24,8 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, keyof RemovalOptions>;
 
-export const resetCommand = syntax.runs(reset);
+export const resetCommand = (composition: NodeComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => reset(io, composition, ...input));
 
 export interface RemovalOptions {
   readonly keepData?: boolean;
@@ -33,12 +34,18 @@ export interface RemovalOptions {
 }
 
 /** Returns the exit code. */
-async function reset(io: Io, options: Options): Promise<number> {
+async function reset(io: Io, { cleanup }: NodeComposition, options: Options): Promise<number> {
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
   const { keepData = false, deleteVolumes = false } = options;
   if (existsSync(dataDirectory) && !(await isRemovalConfirmed(io, dataDirectory, options))) return 1;
   const { hadNode, isChanged, left } = await withProgress(io, `removing the node in ${dataDirectory}`, ({ update }) =>
-    resetNode({ dataDirectory, keepData, deleteVolumes, onStep: (step) => update(`removing its ${step}`) }),
+    resetNode({
+      dataDirectory,
+      keepData,
+      deleteVolumes,
+      cleanup,
+      onStep: (step) => update(`removing its ${step}`),
+    }),
   );
   if (!isChanged && left.length > 0) {
     throw new UsageError(

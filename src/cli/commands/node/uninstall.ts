@@ -1,6 +1,6 @@
-import { loadUninstall } from "#app/index.ts";
+import { loadUninstall, type NodeComposition } from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
-import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { isRemovalConfirmed } from "./reset.ts";
@@ -21,9 +21,10 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const uninstallCommand = syntax.runs(uninstall);
+export const uninstallCommand = (composition: NodeComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => uninstall(io, composition, ...input));
 
-async function uninstall(io: Io, options: Options): Promise<number> {
+async function uninstall(io: Io, { cleanup }: NodeComposition, options: Options): Promise<number> {
   const { keepData = false, deleteVolumes = false, force } = options;
   const installer = await loadUninstall();
   const installed = await installer.findInstalled();
@@ -36,7 +37,12 @@ async function uninstall(io: Io, options: Options): Promise<number> {
   }
   if (!(await isRemovalConfirmed(io, dataDirectory, options))) return 1;
   const { hadNode, left } = await withProgress(io, "uninstalling", ({ update }) =>
-    installer.uninstall(installed, { keepData, deleteVolumes, onStep: (step) => update(`removing the ${step}`) }),
+    installer.uninstall(installed, {
+      keepData,
+      deleteVolumes,
+      cleanup,
+      onStep: (step) => update(`removing the ${step}`),
+    }),
   );
   io.out(`The service, its containers and ${program} are gone. `);
   if (keepData) io.out(`Settings and ${dataDirectory} were kept.\n`);

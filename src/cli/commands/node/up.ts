@@ -10,11 +10,12 @@ import {
   type EndReason,
   exitCodes,
   isOnProbation,
-  NodeLeftError,
   kubernetesVersion,
   kubunVersion,
   loadProbation,
+  type NodeComposition,
   type NodeConfig,
+  NodeLeftError,
   type NodeSettings,
   provenExitCode,
   recordLastFailure,
@@ -30,10 +31,10 @@ import { notifyService, processControl, resetProcess } from "#lib/linux/io.ts";
 import { asTyped } from "../../output/text.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { describeError } from "../../errors.ts";
-import { defineCommand } from "../../program/syntax.ts";
+import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
-export const upCommand = defineCommand(
+const syntax = defineCommand(
   "up",
   "start a node in the foreground",
   "Start the first node of a cluster, or restart the node in the data directory. An installed node starts with " +
@@ -45,11 +46,13 @@ export const upCommand = defineCommand(
     "sudo agent up --data-dir /srv/kubun --bind 127.0.0.1",
     "agent up --runtime simulated --data-dir /tmp/try",
   )
-  .needsLinux()
-  .runs((io, options) => up(io, nodeSettingsOf(options)));
+  .needsLinux();
+
+export const upCommand = (composition: NodeComposition): CommandDefinition =>
+  syntax.runs((io, options) => up(io, composition, nodeSettingsOf(options)));
 
 /** Returns the exit code once the node has stopped. `peer` is the argument of `agent join`. */
-export async function up(io: Io, settings: NodeSettings, peer?: string): Promise<number> {
+export async function up(io: Io, composition: NodeComposition, settings: NodeSettings, peer?: string): Promise<number> {
   // Die with the supervising parent. During an upgrade, the old binary runs this binary as a child on probation. If
   // orphaned, this process would hold the ports that the next start needs.
   if (isOnProbation) processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
@@ -58,7 +61,8 @@ export async function up(io: Io, settings: NodeSettings, peer?: string): Promise
   try {
     const config = await resolveConfig(settings, peer);
     dataDirectory = config.dataDirectory;
-    return await keepRunning(io, config, peer);
+    await composition.checkConfig(config);
+    return await keepRunning(io, composition, config, peer);
   } catch (error) {
     if (error instanceof NodeLeftError) {
       io.error(`${describeError(error)}\n`);
@@ -73,7 +77,12 @@ export async function up(io: Io, settings: NodeSettings, peer?: string): Promise
 }
 
 /** Runs the node, restarting it whenever it requests that. Returns the exit code. */
-async function keepRunning(io: Io, config: NodeConfig, peer: string | undefined): Promise<number> {
+async function keepRunning(
+  io: Io,
+  composition: NodeComposition,
+  config: NodeConfig,
+  peer: string | undefined,
+): Promise<number> {
   // Rejoin only once per command, so that a node removed while running cannot return with its old token.
   const mayRejoin = peer !== undefined || existsSync(dataPaths(config.dataDirectory).rejoin);
   if (mayRejoin && !isOnProbation) await rejoinIfNeeded(config, io.error);
@@ -81,7 +90,7 @@ async function keepRunning(io: Io, config: NodeConfig, peer: string | undefined)
   io.detach();
   for (let failures = 0; ;) {
     const startedAt = performance.now();
-    const why = await run(io, config, stopped);
+    const why = await run(io, composition, config, stopped);
     if (why === "stopped" || why === "left") return 0;
     if (why === "proven") return provenExitCode;
     if (why === "rejected" || (why === "failed" && isOnProbation)) return 1;
@@ -120,7 +129,12 @@ const endMessages: Readonly<Record<EndReason, string>> = {
 const startMsMax = 30_000;
 
 /** Starts the node, and waits until it must stop or restart. */
-async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promise<EndReason | "stopped"> {
+async function run(
+  io: Io,
+  composition: NodeComposition,
+  config: NodeConfig,
+  stopped: Promise<string>,
+): Promise<EndReason | "stopped"> {
   const startedAt = performance.now();
   // Printed with the first line, so that a failed start prints only its error.
   let head = `kubun ${kubunVersion} (Kubernetes ${kubernetesVersion.split("+")[0]})\n`;
@@ -139,7 +153,7 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
     );
     notifyService(`READY=1\nSTATUS=${config.nodeName} is in offline mode`);
   };
-  const node = await startNode(config, { print, stopped, onOffline }).finally(() => clearTimeout(waiting));
+  const node = await startNode(config, { composition, print, stopped, onOffline }).finally(() => clearTimeout(waiting));
   if (node === undefined) {
     io.error(`${await stopped}: stopping; pods keep running\n`);
     return "stopped";

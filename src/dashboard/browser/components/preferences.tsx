@@ -1,11 +1,11 @@
 import { errorMessage } from "#lib/base/index.ts";
-import { type Language, languages } from "../../languages/index.ts";
+import { type Language, languageNames } from "../../languages/index.ts";
 import { tell } from "../state/messages.ts";
 import { chooseLanguage, isDark, language, switchTheme, t } from "../state/preferences.ts";
 import { Button, Select } from "./basics.tsx";
 
 export function Preferences() {
-  const options = Object.entries(languages).map(([code, { name }]) => [code as Language, name] as const);
+  const options = Object.entries(languageNames).map(([code, name]) => [code as Language, name] as const);
   // A language's texts are downloaded on demand, which can fail.
   const choose = (chosen: Language) => {
     chooseLanguage(chosen).catch((error: unknown) => tell(errorMessage(error), "bad"));

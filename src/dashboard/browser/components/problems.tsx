@@ -1,7 +1,6 @@
 /** The problem list: what is wrong, since when, and how to fix it. */
 import { useState } from "preact/hooks";
 import type { Problem, RootProblem } from "#api/problems/index.ts";
-import { explainProblem, groupByCause } from "#features/problems.ts";
 import { pageRefOfReference } from "../state/discovery.ts";
 import { host } from "../state/host.ts";
 import { hrefOf, isPast } from "../state/navigation.ts";
@@ -9,6 +8,7 @@ import { t } from "../state/preferences.ts";
 import { Age, Button, Command, ObjectLink } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
 import { RemedyButton } from "./remedy.tsx";
+import { composition } from "../state/composition.ts";
 
 const shownAtFirst = 20;
 const explainedByLogs: readonly string[] = [
@@ -22,7 +22,7 @@ const explainedByLogs: readonly string[] = [
 ];
 
 export function ProblemList({ problems: all }: { readonly problems: readonly Problem[] }) {
-  const problems = groupByCause(all);
+  const problems = composition.problemCatalog.groupByCause(all);
   const [count, setCount] = useState(shownAtFirst);
   if (problems.length === 0) return null;
   return (
@@ -44,7 +44,7 @@ export function ProblemList({ problems: all }: { readonly problems: readonly Pro
 function ProblemItem({ problem }: { readonly problem: RootProblem }) {
   const { severity, object, since, detail, pods, command, code, consequences = [] } = problem;
   // Instance-specific remedies are only in English, so also show the translated general remedy.
-  const { what, remedy } = explainProblem({ ...problem, remedy: undefined }, t.problemTexts);
+  const { what, remedy } = composition.problemCatalog.explain({ ...problem, remedy: undefined }, t.problemTexts);
   const english = [detail, problem.remedy].filter(Boolean).join("\n");
   const pod = pods && pageRefOfReference({ kind: "Pod", namespace: object.namespace, name: pods.names[0] });
   return (

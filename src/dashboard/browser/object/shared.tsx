@@ -2,7 +2,7 @@
 import { useMemo } from "preact/hooks";
 import { objectPath } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { type ClusterState, findProblems } from "#features/problems.ts";
+import type { CoreState } from "#api/problems/index.ts";
 import type { Patch } from "../../model/changes.ts";
 import { known, type Resource } from "../../model/resources.ts";
 import { ProblemList } from "../components/problems.tsx";
@@ -10,6 +10,7 @@ import { patch } from "../state/api.ts";
 import { useObjects } from "../state/lists.ts";
 import { shownMs } from "../state/navigation.ts";
 import type { ViewProps } from "./view.ts";
+import { composition } from "../state/composition.ts";
 
 export function pathOfObject(
   resource: Resource,
@@ -23,7 +24,7 @@ export const change = ({ resource, object }: ViewProps, body: Patch, subresource
   patch(pathOfObject(resource, object, subresource), body);
 
 interface OwnProblemsProps {
-  readonly state: ClusterState;
+  readonly state: CoreState;
   readonly namespace: string | undefined;
   /** Shows only the problems of this kind. */
   readonly only?: string;
@@ -34,7 +35,7 @@ export function OwnProblems({ state, namespace, only }: OwnProblemsProps) {
   const events = useObjects(known.events, { namespace: namespace ?? "default", fieldSelector: "type=Warning" }).items;
   const nowMs = shownMs();
   const problems = useMemo(
-    () => findProblems({ ...state, events }, { nowMs }),
+    () => composition.problemCatalog.find({ ...state, events }, { nowMs }),
     [Math.floor(nowMs / 1000), events, state.pods?.length],
   );
   return <ProblemList problems={problems.filter(({ object }) => object.kind === (only ?? object.kind))} />;

@@ -1,6 +1,5 @@
 /** The kinds that have their own view. To add one, add a file and a line here. */
 import type { KubeObject } from "#api/index.ts";
-import { featureViews } from "#features/views.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { type TabName, tabNames } from "../../model/routes.ts";
 import { configMapView, secretView } from "./data.tsx";
@@ -9,6 +8,7 @@ import { podView } from "./pod.tsx";
 import { serviceView } from "./service.tsx";
 import type { View } from "./view.ts";
 import { cronJobView, workloadView } from "./workload.tsx";
+import { composition } from "../state/composition.ts";
 
 const views = new Map<string, unknown>([
   ["pods", podView],
@@ -16,7 +16,6 @@ const views = new Map<string, unknown>([
   ["services", serviceView],
   ["configmaps", configMapView],
   ["secrets", secretView],
-  ...featureViews,
   ["deployments.apps", workloadView],
   ["statefulsets.apps", workloadView],
   ["daemonsets.apps", workloadView],
@@ -25,7 +24,10 @@ const views = new Map<string, unknown>([
   ["cronjobs.batch", cronJobView],
 ]);
 
-export const viewOf = (resource: Resource) => (views.get(resourceName(resource)) ?? {}) as View<KubeObject>;
+export function viewOf(resource: Resource): View<KubeObject> {
+  const name = resourceName(resource);
+  return (views.get(name) ?? composition.views.get(name) ?? {}) as View<KubeObject>;
+}
 
 export function tabsOf(resource: Resource): readonly TabName[] {
   return tabNames.filter((tab) => viewOf(resource).podsOf || (tab !== "logs" && tab !== "terminal"));

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import { keyOf } from "#api/index.ts";
-import type { ClusterState } from "#features/problems.ts";
+import type { CoreState } from "#api/problems/index.ts";
 import { known } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
 import { hasEnded, nodeState, podState, type Tone, workloadSummary } from "../../model/summaries.ts";
@@ -69,7 +69,7 @@ function HealthNotice({ problems, isComplete, refused, error }: ProblemsState) {
   );
 }
 
-function Tiles({ state }: { readonly state: ClusterState }) {
+function Tiles({ state }: { readonly state: CoreState }) {
   const { nodes, pods, deployments, statefulSets, daemonSets } = state;
   const podTones = useMemo(() => pods?.filter((pod) => !hasEnded(pod)).map((pod) => podState(pod).tone), [pods]);
   const workloadTones = Object.entries({
@@ -121,7 +121,7 @@ function Tile({ pageRef, tones, children }: TileProps) {
   );
 }
 
-function ClusterUsage({ state: { nodes = [] } }: { readonly state: ClusterState }) {
+function ClusterUsage({ state: { nodes = [] } }: { readonly state: CoreState }) {
   return (
     <UsageCharts
       subject={{ nodes: nodes.map(keyOf) }}
@@ -131,6 +131,6 @@ function ClusterUsage({ state: { nodes = [] } }: { readonly state: ClusterState 
   );
 }
 
-function NamespaceUsage({ state: { pods = [] } }: { readonly state: ClusterState }) {
+function NamespaceUsage({ state: { pods = [] } }: { readonly state: CoreState }) {
   return <UsageCharts subject={subjectOf(pods)} measurements={useMeasurements("pods")} />;
 }

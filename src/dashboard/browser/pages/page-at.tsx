@@ -1,6 +1,5 @@
 /** Maps each route to its page. */
 import type { ComponentType } from "preact";
-import { featurePages } from "#features/pages.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { PageName, PageRef } from "../../model/routes.ts";
@@ -12,6 +11,7 @@ import { GenericList, Kinds } from "./kinds.tsx";
 import { Events, Nodes, Pods } from "./lists.tsx";
 import { Overview } from "./overview.tsx";
 import { Workloads } from "./workloads.tsx";
+import { composition } from "../state/composition.ts";
 
 const pages: Readonly<Record<PageName, ComponentType>> = {
   overview: Overview,
@@ -34,7 +34,9 @@ const lists = lookupTable<ComponentType<{ readonly resource: Resource }>>({
 export function PageAt({ pageRef }: { readonly pageRef: PageRef | undefined }) {
   if (pageRef === undefined) return <NoSuchPage />;
   if (pageRef.page === "feature") {
-    const page = featurePages.find((each) => each.pageRef.page === "feature" && each.pageRef.name === pageRef.name);
+    const page = composition.pages.find(
+      (each) => each.pageRef.page === "feature" && each.pageRef.name === pageRef.name,
+    );
     if (pageRef.path) return page?.Item ? <page.Item pageRef={pageRef} /> : <NoSuchPage />;
     return page?.Content ? <page.Content /> : <NoSuchPage />;
   }

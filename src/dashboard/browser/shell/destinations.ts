@@ -1,11 +1,11 @@
 /** The pages listed in the menu and the search. */
-import { featurePages } from "#features/pages.ts";
 import { known } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
 import type { IconName } from "../components/icon.tsx";
 import { listOf } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import type { FeaturePage } from "./feature-page.ts";
+import { composition } from "../state/composition.ts";
 
 export interface Destination {
   readonly title: string;
@@ -76,6 +76,6 @@ export const creations = (): readonly Destination[] => [
 ];
 
 const ofFeatures = (section: FeaturePage["section"]): readonly Destination[] =>
-  featurePages
+  composition.pages
     .filter((each) => each.section === section)
     .map(({ title, icon, pageRef }) => ({ title: title(), icon, pageRef }));

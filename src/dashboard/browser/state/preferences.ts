@@ -1,15 +1,22 @@
 /** Language and theme. Both follow the system until the user chooses. */
 import { effect, signal } from "@preact/signals";
 import { errorMessage } from "#lib/base/index.ts";
-import { english, type Texts } from "../../languages/en.ts";
-import { type Language, languages, preferredLanguage } from "../../languages/index.ts";
+import { type Language, loadTexts, preferredLanguage, type Texts, type Translations } from "../../languages/index.ts";
 import { SocketError } from "./api.ts";
 
 /** Texts in the current language. All components are remounted when `language` changes. */
-export let t: Texts = english;
+export let t: Texts;
+let translations: Translations;
 export const language = signal<Language>("en");
 
-export async function startLanguage(): Promise<void> {
+/** Sets `t` to English at once, and resolves when it has the preferred language. */
+export function startLanguage(all: Translations): Promise<void> {
+  translations = all;
+  t = all.en;
+  return loadPreferredLanguage();
+}
+
+async function loadPreferredLanguage(): Promise<void> {
   await loadLanguage(preferredLanguage([localStorage.getItem("kubun.language") ?? "", ...navigator.languages]));
 }
 
@@ -21,13 +28,13 @@ export async function chooseLanguage(chosen: Language): Promise<void> {
 /** Syncs with preferences changed in other tabs and frames on this origin. */
 export function followPreferences(): void {
   addEventListener("storage", () => {
-    void startLanguage();
+    void loadPreferredLanguage();
     isDark.value = initialTheme() === "dark";
   });
 }
 
 async function loadLanguage(chosen: Language): Promise<void> {
-  t = await languages[chosen].load();
+  t = await loadTexts(translations, chosen);
   document.documentElement.lang = language.value = chosen;
 }
 

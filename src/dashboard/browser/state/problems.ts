@@ -1,49 +1,50 @@
 /** Computes the problems in the cluster or one namespace, using the same rules as `agent status`. */
 import { useMemo } from "preact/hooks";
 import { isReason, type KubeList } from "#api/index.ts";
-import type { Problem } from "#api/problems/index.ts";
-import { type ClusterState, findProblems, problemSources } from "#features/problems.ts";
+import type { CoreState, Problem, ProblemSource } from "#api/problems/index.ts";
 import { isRefusal } from "../../model/live-list.ts";
 import { requestJson, withQuery } from "./api.ts";
 import { useList, useLoaded } from "./lists.ts";
 import { at, shownMs } from "./navigation.ts";
-
-type SourceName = keyof ClusterState;
+import { composition } from "./composition.ts";
 
 export interface ProblemsState {
-  readonly state: ClusterState;
+  readonly state: CoreState;
   readonly problems: readonly Problem[];
   /** True once all sources have responded. */
   readonly isComplete: boolean;
   /** Sources that the user may not read. Does not include resources that the cluster does not serve. */
-  readonly refused: readonly SourceName[];
+  readonly refused: readonly string[];
   /** The error from a source that failed for any other reason. */
   readonly error: unknown;
 }
 
-const names = Object.keys(problemSources) as SourceName[];
 const periodMs = 3_000;
 
 export function useProblems(namespace: string): ProblemsState {
-  const sources = names.map((name) => ({ name, ...useSource(name, namespace) }));
+  const sources = Object.entries(composition.problemCatalog.sources).map(([name, source]) => ({
+    name,
+    source,
+    ...useSource(source, namespace),
+  }));
   const values = sources.map(({ value }) => value);
   // Throttle, because lists change several times a second and the rules read every pod.
   const period = Math.floor(shownMs() / periodMs);
   const found = useMemo(() => {
-    const state: ClusterState = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
-    return { state, problems: findProblems(state, { nowMs: shownMs(), namespace }) };
+    const state: CoreState = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
+    return { state, problems: composition.problemCatalog.find(state, { nowMs: shownMs(), namespace }) };
   }, [period, namespace, ...values.map((value) => (at.value === "" ? value === undefined : value))]);
   return {
     ...found,
     isComplete: sources.every(({ isDone }) => isDone),
     refused: sources.filter(({ error }) => isRefusal(error) && !isReason(error, "NotFound")).map(({ name }) => name),
-    error: sources.find(({ name, error }) => problemSources[name].isList && error && !isRefusal(error))?.error,
+    error: sources.find(({ source, error }) => source.isList && error && !isRefusal(error))?.error,
   };
 }
 
 /** Watches lists, and polls sources that cannot be watched. */
-function useSource(name: SourceName, namespace: string) {
-  const { path: whole, isList, isPerNamespace, metadataOnly } = problemSources[name];
+function useSource(source: ProblemSource, namespace: string) {
+  const { path: whole, isList, isPerNamespace, metadataOnly } = source;
   const path =
     namespace !== "" && isPerNamespace ? whole.replace(/\/(?=\w+(\?|$))/, `/namespaces/${namespace}/`) : whole;
   const isWatched = isList && !metadataOnly;

@@ -3,20 +3,29 @@ import { nodeIdentity } from "#app/common/node.ts";
 import { defineHostComponent, started } from "#app/components/component.ts";
 import { leaderKey } from "#app/leader/term.ts";
 import { apiServer } from "#app/server/api/api-server.ts";
+import { hostExtensions } from "#app/server/composition.ts";
 import { alertUser, firstReceiver, hasAlerts, post, receiverWatch } from "./server.ts";
 
 export const alerts = defineHostComponent({
   name: "alerts",
   runsIn: "leader",
   isEnabled: hasAlerts,
-  needs: { apiServer, identity: nodeIdentity, receivers: receiverWatch, leaderKey },
+  needs: { apiServer, identity: nodeIdentity, receivers: receiverWatch, leaderKey, extensions: hostExtensions },
   onError: "restart",
   condition: ({ receivers }, signal) => firstReceiver(receivers, signal),
-  async start({ world, config: { clusterDomain }, apiServer, identity, receivers, leaderKey }) {
+  async start({ world, config: { clusterDomain }, apiServer, identity, receivers, leaderKey, extensions }) {
     const { startLeaderSender } = await import("../controllers/index.ts");
     const client = apiServer.clientFor({ user: alertUser, userAgent: "agent", leaderKey });
     const { clusterId } = identity.cluster;
-    const sender = startLeaderSender({ world, client, receivers, post, clusterId, clusterDomain });
+    const sender = startLeaderSender({
+      world,
+      catalog: extensions.problemCatalog,
+      client,
+      receivers,
+      post,
+      clusterId,
+      clusterDomain,
+    });
     return started(sender, () => sender.stop());
   },
   health: (sender) => sender.problem(),

@@ -13,6 +13,7 @@ import { systemUser } from "#app/server/api/identities.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { proxyOptionFor, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, opaque } from "#lib/base/schema/index.ts";
+import { hostExtensions } from "#app/server/composition.ts";
 import { type AlertReceiver, alertReceivers } from "../api/alert-receiver.ts";
 import type { Post, SentAlerts } from "../controllers/index.ts";
 
@@ -40,13 +41,14 @@ export const leaderlessAlerts = defineHostComponent({
   name: "leaderless-alerts",
   runsIn: "agent",
   isEnabled: hasAlerts,
-  needs: { apiServer, identity: nodeIdentity, receivers: receiverWatch },
+  needs: { apiServer, identity: nodeIdentity, receivers: receiverWatch, extensions: hostExtensions },
   onError: "restart",
   condition: ({ receivers }, signal) => firstReceiver(receivers, signal),
-  async start({ world, config: { nodeName, clusterDomain }, paths, apiServer, identity, receivers }) {
+  async start({ world, config: { nodeName, clusterDomain }, paths, apiServer, identity, receivers, extensions }) {
     const { startLeaderlessSender } = await import("../controllers/index.ts");
     const sender = startLeaderlessSender({
       world,
+      catalog: extensions.problemCatalog,
       client: apiServer.clientFor({ user: alertUser, userAgent: "agent" }),
       receivers,
       post,

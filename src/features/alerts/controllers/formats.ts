@@ -3,8 +3,7 @@
  * /api/v2/alerts`.
  */
 import { formatTime } from "#api/index.ts";
-import type { RootProblem } from "#api/problems/index.ts";
-import { explainProblem } from "#features/problems.ts";
+import type { ProblemCatalog, RootProblem } from "#api/problems/index.ts";
 import type { AlertFormat } from "../api/alert-receiver.ts";
 import type { Alert, Changes } from "./tracker.ts";
 
@@ -31,9 +30,9 @@ const lifetimeMs = 10 * 60_000;
 const textBytesMax = 3_500;
 const json = { "Content-Type": "application/json" };
 
-export function alertOf(problem: RootProblem, nowMs: number): Alert {
+export function alertOf(catalog: ProblemCatalog, problem: RootProblem, nowMs: number): Alert {
   const { id, code, severity, object, since = formatTime(nowMs), detail, command, consequences = [] } = problem;
-  const { what, remedy } = explainProblem(problem);
+  const { what, remedy } = catalog.explain(problem);
   const affected = consequences.map((each) => `${each.code} of ${each.object.kind} ${each.object.name}`).join(", ");
   const lines = [
     detail && `Why: ${short(detail)}`,

@@ -3,21 +3,19 @@
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason, resources } from "#api/index.ts";
-import type { ProblemSource } from "#api/problems/index.ts";
-import { type ClusterState, problemSources } from "#features/problems.ts";
-
-type Key = keyof ClusterState;
+import type { CoreState, ProblemCatalog, ProblemSource } from "#api/problems/index.ts";
 
 /** `unread` lists the sources that failed, not counting kinds that the cluster does not serve. Never rejects. */
 export async function readState(
   client: Client,
-  keys = Object.keys(problemSources) as readonly Key[],
-): Promise<{ readonly state: ClusterState; readonly unread: readonly Key[] }> {
+  { sources }: ProblemCatalog,
+  keys: readonly string[] = Object.keys(sources),
+): Promise<{ readonly state: CoreState; readonly unread: readonly string[] }> {
   const state: Record<string, unknown> = {};
-  const unread: Key[] = [];
+  const unread: string[] = [];
   for (const key of keys) {
     try {
-      state[key] = await read(client, problemSources[key]);
+      state[key] = await read(client, sources[key]!);
     } catch (error) {
       if (!isReason(error, "NotFound")) unread.push(key);
     }

@@ -3,8 +3,7 @@
  * writes, so each server then sends the alert about the lost quorum itself, and records on its own disk that it did.
  */
 import type { Client, Informer } from "#api/client/index.ts";
-import type { ComponentProblem } from "#api/problems/index.ts";
-import { findProblems, groupByCause } from "#features/problems.ts";
+import type { ComponentProblem, ProblemCatalog } from "#api/problems/index.ts";
 import { type Cancel, equalJson, errorMessage, within, type World } from "#lib/base/index.ts";
 import { type AlertReceiver, alertReceivers, type SentAlert } from "../api/alert-receiver.ts";
 import { Channel, type ChannelOptions, type Observation } from "./channel.ts";
@@ -13,6 +12,7 @@ import { alertOf } from "./formats.ts";
 import { readState } from "./read-state.ts";
 
 export interface SenderOptions extends ChannelOptions {
+  readonly catalog: ProblemCatalog;
   readonly client: Client;
   readonly receivers: Informer<AlertReceiver>;
   readonly clusterDomain: string;
@@ -32,15 +32,15 @@ const stopMsMax = 10_000;
 const failedRoundsMin = 3;
 
 export function startLeaderSender(options: SenderOptions): Sender {
-  const { world, client } = options;
+  const { world, catalog, client } = options;
   const channels = new Map<string, Channel>();
   return startRounds(options, async (deliver) => {
     // A linearizable read sees the previous leader's records, and fails on a server that has lost its quorum.
     const { items } = await client.list(alertReceivers);
     forgetOthers(channels, items);
-    const { state, unread } = await readState(client);
+    const { state, unread } = await readState(client, catalog);
     const nowMs = world.clock.now();
-    const alerts = groupByCause(findProblems(state, { nowMs })).map((each) => alertOf(each, nowMs));
+    const alerts = catalog.groupByCause(catalog.find(state, { nowMs })).map((each) => alertOf(catalog, each, nowMs));
     await deliver(items, async (receiver) => {
       const { name = "", uid = "" } = receiver.metadata;
       const channel = channels.get(uid) ?? new Channel(options, receiver.status ?? {});
@@ -68,16 +68,17 @@ export interface LeaderlessOptions extends SenderOptions {
 }
 
 export function startLeaderlessSender(options: LeaderlessOptions): Sender {
-  const { world, client, receivers, nodeName, save } = options;
+  const { world, catalog, client, receivers, nodeName, save } = options;
   const channels = new Map<string, Channel>();
   let { sent } = options;
   const detail = `Server ${nodeName} cannot reach a majority of the servers. If only this server is cut off, the others still work.`;
   return startRounds(options, async (deliver) => {
-    const { state, unread } = await readState(client, ["members"]);
+    const { state, unread } = await readState(client, catalog, ["members"]);
     const nowMs = world.clock.now();
-    const alerts = findProblems(state, { nowMs })
+    const alerts = catalog
+      .find(state, { nowMs })
       .filter(({ object }) => object.kind === "Cluster")
-      .map((each) => alertOf({ ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
+      .map((each) => alertOf(catalog, { ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
     const items = [...receivers.list()];
     const needed = items.filter(({ metadata }) => alerts.length > 0 || sent[metadata.uid!] !== undefined);
     forgetOthers(channels, needed);

@@ -8,10 +8,10 @@ import { request } from "#dashboard/browser/state/api.ts";
 import { useList } from "#dashboard/browser/state/lists.ts";
 import { isPast } from "#dashboard/browser/state/navigation.ts";
 import { t } from "#dashboard/browser/state/preferences.ts";
-import { problemSources } from "#features/problems.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
+import { alertSources } from "../problems/state.ts";
 
-const { path } = problemSources.alertReceivers;
+const { path } = alertSources.alertReceivers;
 const tones = { True: "good", False: "bad", Unknown: "idle" } as const;
 const stateOf = ({ status }: AlertReceiver) =>
   (findCondition(status?.conditions, "Ready")?.status ?? "Unknown") as keyof typeof tones;

@@ -10,3 +10,7 @@ export const alertEnglish = {
   sendTestQuestion: (name: string) => `Send a test message to ${name}?`,
   sendTestText: "The leader sends it exactly like a real alert.",
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof alertEnglish> {}
+}

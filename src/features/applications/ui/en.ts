@@ -52,3 +52,7 @@ export const applicationEnglish = {
   removeText: "Its services and their configuration, including a pasted file, are deleted. Its volumes are kept.",
   removed: (name: string) => `${name} was removed.`,
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof applicationEnglish> {}
+}

@@ -9,7 +9,8 @@ import { isRefusal, type ListState } from "#dashboard/model/live-list.ts";
 import { known, type Resource } from "#dashboard/model/resources.ts";
 import type { Workload } from "#dashboard/model/summaries.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
-import { problemSources } from "#features/problems.ts";
+import { coreSources } from "#api/problems/index.ts";
+import { backupSources } from "#features/backup/problems/index.ts";
 import { type Application, applicationsOf } from "./model/applications.ts";
 import type { Infrastructure } from "./model/volumes.ts";
 
@@ -40,7 +41,7 @@ export function useApplications(namespace: string): Applications {
   const pods = useObjects(known.pods, { namespace });
   const services = useObjects(known.services, { namespace });
   const ingresses = useObjects(known.ingresses, { namespace });
-  const nodes = useList<Node>(problemSources.nodes.path);
+  const nodes = useList<Node>(coreSources.nodes.path);
   const releases = useReleases(namespace);
   const resources = [...workloadResources, known.pods, known.services, known.ingresses];
   const lists = [...workloads, pods, services, ingresses];
@@ -77,11 +78,11 @@ function useReleases(namespace: string): Loaded<readonly KubeObject[]> {
 
 /** Returns undefined until every list has arrived or failed. */
 export function useInfrastructure(namespace: string): Infrastructure | undefined {
-  const nodes = useList<Node>(problemSources.nodes.path);
+  const nodes = useList<Node>(coreSources.nodes.path);
   const claims = useObjects(known.persistentVolumeClaims, { namespace });
-  const volumes = useList<PersistentVolume>(problemSources.persistentVolumes.path);
-  const backups = useList<Backup>(problemSources.backups.path);
-  const rules = useList<BackupRule>(problemSources.backupRules.path);
+  const volumes = useList<PersistentVolume>(coreSources.persistentVolumes.path);
+  const backups = useList<Backup>(backupSources.backups.path);
+  const rules = useList<BackupRule>(backupSources.backupRules.path);
   if (![nodes, claims, volumes, backups, rules].every(hasSettled)) return undefined;
   return {
     nodes: itemsIfKnown(nodes),

@@ -1,13 +1,14 @@
 /** `agent backup` and `agent volume include|exclude`. Every `agent` invocation loads this file, so imports are lazy. */
 import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
+import type { NodeComposition } from "#app/index.ts";
 
-export const backupCommands: readonly CommandEntry[] = [
+export const backupCommands = (node: NodeComposition): readonly CommandEntry[] => [
   defineCommand("backup", "back up and restore the cluster with restic").subcommands([
     { name: "create", load: async () => (await import("./create.ts")).backupCreateCommand },
     { name: "schedule", load: async () => (await import("./schedule.ts")).backupScheduleCommand },
     { name: "list", load: async () => (await import("./list.ts")).backupListCommand },
     { name: "verify", load: async () => (await import("./verify.ts")).backupVerifyCommand },
-    { name: "restore", load: async () => (await import("./restore.ts")).backupRestoreCommand },
+    { name: "restore", load: async () => (await import("./restore.ts")).backupRestoreCommand(node) },
     { name: "delete", load: async () => (await import("./delete.ts")).backupDeleteCommand },
   ]),
 ];

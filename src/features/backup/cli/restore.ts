@@ -1,8 +1,9 @@
 import { nodeChoiceFlags } from "#cli/commands/cluster/other-nodes.ts";
 import { UsageError } from "#cli/errors.ts";
 import { nodeFlags, nodeSettingsOf } from "#cli/program/node-flags.ts";
-import { defineCommand, kubeconfigFlags, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, kubeconfigFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import type { NodeComposition } from "#app/index.ts";
 import { restoreClaim } from "./restore/claim.ts";
 import { type DisasterOptions, restoreCluster } from "./restore/cluster.ts";
 import { restoreNamespace } from "./restore/namespace.ts";
@@ -42,10 +43,16 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, keyof DisasterOptions | "node" | "force" | "yes">;
 
-export const backupRestoreCommand = syntax.runs(restore);
+export const backupRestoreCommand = (composition: NodeComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => restore(io, composition, ...input));
 
 /** Restores a whole cluster, a claim or a namespace, depending on the flags. Returns the exit code. */
-async function restore(io: Io, name: string | undefined, options: Options): Promise<number> {
+async function restore(
+  io: Io,
+  composition: NodeComposition,
+  name: string | undefined,
+  options: Options,
+): Promise<number> {
   const { from, claim, namespace } = options;
   if (from !== undefined) {
     if ((claim ?? namespace ?? options.as) !== undefined) {
@@ -53,7 +60,7 @@ async function restore(io: Io, name: string | undefined, options: Options): Prom
         "--from restores a whole cluster; omit it to restore a namespace or a claim into the running cluster",
       );
     }
-    return restoreCluster(io, name, { ...options, from }, nodeSettingsOf(options));
+    return restoreCluster(io, composition, name, { ...options, from }, nodeSettingsOf(options));
   }
   if (claim !== undefined) return restoreClaim(io, claim, name, options);
   if (namespace !== undefined) return restoreNamespace(io, name, { ...options, namespace });

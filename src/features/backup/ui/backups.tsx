@@ -8,10 +8,10 @@ import { useList } from "#dashboard/browser/state/lists.ts";
 import { isPast } from "#dashboard/browser/state/navigation.ts";
 import { t } from "#dashboard/browser/state/preferences.ts";
 import type { Tone } from "#dashboard/model/summaries.ts";
-import { problemSources } from "#features/problems.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { hasBackupEnded, isVerificationPending, sequenceOf, stateOfBackup, timeOfBackup } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
+import { backupSources } from "../problems/state.ts";
 
 const tones = {
   Waiting: "idle",
@@ -25,8 +25,8 @@ const tones = {
 } as const satisfies Record<string, Tone>;
 
 export function Backups() {
-  const backups = useList<Backup>(problemSources.backups.path);
-  const schedules = useList<BackupSchedule>(problemSources.backupSchedules.path);
+  const backups = useList<Backup>(backupSources.backups.path);
+  const schedules = useList<BackupSchedule>(backupSources.backupSchedules.path);
   const scheduleColumns = useMemo(columnsOfSchedules, []);
   const backupColumns = useMemo(columnsOfBackups, []);
   return (
@@ -152,7 +152,7 @@ function askToBackUp({ metadata, spec: { target } }: BackupSchedule): void {
       kind: "Backup",
       metadata: { generateName: `${metadata.name}-` },
     };
-    await request(problemSources.backups.path, {
+    await request(backupSources.backups.path, {
       method: "POST",
       body: { ...backup, spec: { target, scheduleName: metadata.name } },
     });
@@ -164,7 +164,7 @@ function askToBackUp({ metadata, spec: { target } }: BackupSchedule): void {
 function askToVerify({ metadata }: Backup): void {
   const act = async () => {
     const body = { spec: { verificationRequest: new Date().toISOString() } };
-    await request(`${problemSources.backups.path}/${metadata.name}`, {
+    await request(`${backupSources.backups.path}/${metadata.name}`, {
       method: "PATCH",
       body,
       contentType: "application/merge-patch+json",

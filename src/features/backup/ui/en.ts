@@ -26,3 +26,7 @@ export const backupEnglish = {
   verifyQuestion: (name: string) => `Verify ${name}?`,
   verifyText: "The cluster reads and checks all data in this backup's repositories.",
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof backupEnglish> {}
+}

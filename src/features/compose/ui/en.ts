@@ -15,3 +15,7 @@ export const composeEnglish = {
   composeDrifted: "The services were changed after this file was applied. Applying it again undoes those changes.",
   composeRemoveOrphans: (services: string) => `Remove the services that are not in the file: ${services}`,
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof composeEnglish> {}
+}

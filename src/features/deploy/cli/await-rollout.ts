@@ -1,7 +1,7 @@
 /** Waits until a Deployment's newest pods are ready, or have a problem that waiting will not fix. */
 import { type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { isControlledBy, podSummary } from "#api/index.ts";
-import type { Problem } from "#api/problems/index.ts";
+import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { progressOf, revisionAnnotation } from "#cli/commands/objects/rollout/deployments.ts";
@@ -10,7 +10,7 @@ import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
-import { findProblems, type ProblemCode } from "#features/problems.ts";
+import type { healthProblemDefinitions } from "#features/health/problems/index.ts";
 
 export interface RolloutOutcome {
   readonly isDone: boolean;
@@ -23,9 +23,21 @@ export interface RolloutOutcome {
 const pollMs = 300;
 const graceMs = 15_000;
 /** Problems that may go away by themselves, because an image may be large and an application may start slowly. */
-const curedByWaiting: ReadonlySet<ProblemCode> = new Set(["PodNotStarted", "PodNotReady", "HealthCheckFailing"]);
+const curedByWaiting: ReadonlySet<string> = new Set<keyof typeof healthProblemDefinitions>([
+  "PodNotStarted",
+  "PodNotReady",
+  "HealthCheckFailing",
+]);
 
-export function awaitRollout(io: Io, session: Session, name: ObjectName, timeoutMs: number): Promise<RolloutOutcome> {
+interface Rollout {
+  readonly io: Io;
+  readonly catalog: ProblemCatalog;
+  readonly session: Session;
+  readonly name: ObjectName;
+}
+
+export function awaitRollout(rollout: Rollout, timeoutMs: number): Promise<RolloutOutcome> {
+  const { io, catalog, session, name } = rollout;
   const endMs = performance.now() + timeoutMs;
   const told = new Set<string>();
   return withProgress(io, `starting ${name.name}`, async ({ update, out }) => {
@@ -34,7 +46,7 @@ export function awaitRollout(io: Io, session: Session, name: ObjectName, timeout
       const readyPods = deployment.status?.readyReplicas ?? 0;
       if (progressOf(deployment).done) return { isDone: true, readyPods, problems: [] };
       const pods = await newestPods(session, deployment);
-      const problems = pods ? await problemsOf(io, session, deployment, pods) : [];
+      const problems = pods ? await problemsOf(rollout, deployment, pods) : [];
       if (performance.now() >= endMs || problems.some(({ code }) => !curedByWaiting.has(code))) {
         const { replicas = 0, updatedReplicas = 0 } = deployment.status ?? {};
         return { isDone: false, readyPods: Math.min(readyPods, replicas - updatedReplicas), problems };
@@ -42,7 +54,7 @@ export function awaitRollout(io: Io, session: Session, name: ObjectName, timeout
       for (const problem of problems.filter(({ id }) => !told.has(id))) {
         told.add(problem.id);
         out(
-          `\n${formatProblem({ ...problem, severity: "warning" }, Date.now())}Still waiting; Ctrl-C only stops the wait.\n`,
+          `\n${formatProblem(catalog, { ...problem, severity: "warning" }, Date.now())}Still waiting; Ctrl-C only stops the wait.\n`,
         );
       }
       update(`starting ${name.name}: ${describePods(pods ?? [])}`);
@@ -69,13 +81,13 @@ async function newestPods({ client }: Session, deployment: Deployment): Promise<
   return newest && pods.items.filter((pod) => isControlledBy(pod, newest));
 }
 
-async function problemsOf(io: Io, { client }: Session, deployment: Deployment, pods: readonly Pod[]) {
+async function problemsOf({ io, catalog, session: { client } }: Rollout, deployment: Deployment, pods: readonly Pod[]) {
   const { namespace, name } = deployment.metadata;
   const keys = ["events", "persistentVolumeClaims"] as const;
-  const { state } = await readClusterState(client, { namespace, keys, signal: io.signal });
+  const { state } = await readClusterState(client, catalog, { namespace, keys, signal: io.signal });
   const persistentVolumeClaims = state.persistentVolumeClaims?.filter(({ metadata }) => metadata.labels?.app === name);
   const own = { ...state, ...(persistentVolumeClaims && { persistentVolumeClaims }), pods, deployments: [deployment] };
-  return findProblems(own, { nowMs: Date.now(), graceMs });
+  return catalog.find(own, { nowMs: Date.now(), graceMs });
 }
 
 /** Returns a text such as `1 Ready, 2 ContainerCreating`. */

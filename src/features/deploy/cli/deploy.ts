@@ -2,7 +2,7 @@
 import { type Application, managedBy, manifestsOf } from "#api/application/index.ts";
 import { ifFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, dumpYaml, isReason, type KubeObject } from "#api/index.ts";
-import type { Problem } from "#api/problems/index.ts";
+import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
 import { parseDuration } from "#cli/arguments/duration.ts";
 import { applyOne } from "#cli/changes/apply-object.ts";
@@ -12,13 +12,12 @@ import { openSession, type Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { dryRunNote, formatList, nameOf } from "#cli/output/format.ts";
 import { asTyped, oneLine, shellWord } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { askHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
-import { findProblems } from "#features/problems.ts";
 import { errorMessage, isLoopbackIp, joinHostPort } from "#lib/base/index.ts";
 import { fullName } from "#node/runtime/images/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
@@ -60,17 +59,25 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, keyof ApplicationFlags>;
 
-export const deployCommand = syntax.runs(deploy);
+export const deployCommand = (catalog: ProblemCatalog): CommandDefinition =>
+  syntax.runs((io, ...input) => deploy(io, catalog, ...input));
 
 interface Run {
   readonly io: Io;
   readonly session: Session;
+  readonly catalog: ProblemCatalog;
   readonly application: Application;
   readonly options: Options;
   readonly name: ObjectName;
 }
 
-async function deploy(io: Io, name: string | undefined, args: readonly string[], options: Options): Promise<number> {
+async function deploy(
+  io: Io,
+  catalog: ProblemCatalog,
+  name: string | undefined,
+  args: readonly string[],
+  options: Options,
+): Promise<number> {
   const application = parseApplication(name === undefined ? [] : [name, ...args], options);
   const timeoutMs = parseDuration(options.timeout ?? "5m");
   const { dryRun = "none", output } = options;
@@ -84,14 +91,21 @@ async function deploy(io: Io, name: string | undefined, args: readonly string[],
     return 0;
   }
   const session = await openSession(io, options);
-  const run = { io, session, application, options, name: { namespace: session.namespace, name: application.name } };
+  const run = {
+    io,
+    catalog,
+    session,
+    application,
+    options,
+    name: { namespace: session.namespace, name: application.name },
+  };
   await applyAll(run);
   if (dryRun !== "none") return 0;
   if (options.wait === false) {
     io.out(`\nNext:\n  ${commandOf(run, `rollout status deploy/${application.name}`)}\n`);
     return 0;
   }
-  const outcome = await awaitRollout(io, session, run.name, timeoutMs);
+  const outcome = await awaitRollout(run, timeoutMs);
   const problems = outcome.isDone ? await ingressProblems(run) : outcome.problems;
   if (!outcome.isDone || problems.length > 0) {
     io.error(await explainFailure(run, { ...outcome, problems }));
@@ -147,9 +161,12 @@ async function loadedImageId({ session, application }: Run): Promise<string | un
  * Returns the Ingress's problems, such as a host owned by another namespace. Certificate failures are not checked,
  * because the application works regardless.
  */
-async function ingressProblems({ io, session, name }: Run): Promise<readonly Problem[]> {
-  const { state } = await readClusterState(session.client, { keys: ["ingresses", "routeReports"], signal: io.signal });
-  const problems = findProblems(state, { nowMs: Date.now() });
+async function ingressProblems({ io, catalog, session, name }: Run): Promise<readonly Problem[]> {
+  const { state } = await readClusterState(session.client, catalog, {
+    keys: ["ingresses", "routeReports"],
+    signal: io.signal,
+  });
+  const problems = catalog.find(state, { nowMs: Date.now() });
   return problems.filter(({ object }) => object.namespace === name.namespace && object.name === name.name);
 }
 
@@ -161,7 +178,7 @@ async function explainFailure(run: Run, { isDone, readyPods, problems }: Rollout
   const lines = crashed === undefined ? [] : await lastLogLines(run, crashed);
   const meanwhile = !isDone && readyPods > 0 ? " The previous version is still serving." : "";
   return [
-    ...problems.map((problem) => formatProblem(problem, Date.now())),
+    ...problems.map((problem) => formatProblem(run.catalog, problem, Date.now())),
     ...(lines.length > 0 ? [`Its last output:\n${lines.map((line) => `  ${oneLine(line)}\n`).join("")}`] : []),
     problems.length === 0
       ? `error: ${name} did not become ready in time; "${commandOf(run, "status")}" shows why\n`

@@ -2,14 +2,15 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { NodeStore } from "#app/server/store/store.ts";
 import { readMemberInfos } from "#cluster/membership/index.ts";
-import { findProblems } from "#features/problems.ts";
 import { within, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
+import type { ProblemCatalog } from "#api/problems/index.ts";
 
 /** Without a quorum, a response may never come, and the other metrics must not wait for it. */
 const answerMsMax = 1_000;
 
 export async function problemMetrics(
+  catalog: ProblemCatalog,
   { clock, log }: World,
   { client, store }: { readonly client: Client; readonly store: NodeStore },
 ): Promise<string> {
@@ -26,7 +27,7 @@ export async function problemMetrics(
   ]);
   const registry = new Registry();
   const gauge = registry.gauge("kubun_node_problem", "1 for each node or store problem that agent status reports");
-  const problems = findProblems({ nodes: nodes?.items ?? [], members }, { nowMs: clock.now() });
+  const problems = catalog.find({ nodes: nodes?.items ?? [], members }, { nowMs: clock.now() });
   for (const { code, severity, object, parameters } of problems) {
     const node = object.kind === "Node" ? object.name : "";
     gauge.set(1, formatLabels({ node, code, severity, component: String(parameters["component"] ?? "") }));

@@ -8,9 +8,11 @@ import { describeError, UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { asTyped, oneLine, paragraphWithCommand } from "#cli/output/text.ts";
 import { nodeSettingsOf } from "#cli/program/node-flags.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
+import type { ProblemCatalog } from "#api/problems/index.ts";
+import { readDnsZones } from "#features/ingress/app/certificates/acme-dns-file.ts";
 import { checkAllImages, checkMachine } from "../app/checks/index.ts";
 import { checkCluster, type ClusterCheckResult } from "./cluster-checks.ts";
 
@@ -42,11 +44,12 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const checkCommand = syntax.runs(check);
+export const checkCommand = (catalog: ProblemCatalog): CommandDefinition =>
+  syntax.runs((io, ...input) => check(io, catalog, ...input));
 
 /** Returns the exit code: 1 if a check failed. Warnings do not count. */
-async function check(io: Io, options: Options): Promise<number> {
-  const findings = await withProgress(io, "checking", () => collectCheckResults(io, options));
+async function check(io: Io, catalog: ProblemCatalog, options: Options): Promise<number> {
+  const findings = await withProgress(io, "checking", () => collectCheckResults(io, catalog, options));
   const ok = findings.every(({ status }) => status !== "failed");
   if (isDataFormat(options.output)) io.out(formatData({ ok, findings }, options.output));
   else if (options.quiet)
@@ -63,7 +66,11 @@ async function check(io: Io, options: Options): Promise<number> {
   return ok ? 0 : 1;
 }
 
-export async function collectCheckResults(io: Io, options: Options): Promise<readonly ClusterCheckResult[]> {
+export async function collectCheckResults(
+  io: Io,
+  catalog: ProblemCatalog,
+  options: Options,
+): Promise<readonly ClusterCheckResult[]> {
   const { dataDirectory, connection } = locateNode(options);
   if (options.images) return checkAllImages(dataDirectory);
   if (options.ingresses) {
@@ -73,7 +80,7 @@ export async function collectCheckResults(io: Io, options: Options): Promise<rea
   if (options.filename.length > 0) throw new UsageError("--filename needs --ingresses");
   if (options.machine || options.join !== undefined || !hasCluster(options, dataDirectory)) return ofMachine(options);
   const findings = await openSession(io, connection)
-    .then(({ client }) => checkCluster(client, io.signal))
+    .then(({ client }) => checkCluster(client, catalog, io.signal))
     .catch((error: unknown): readonly ClusterCheckResult[] => {
       const message = describeError(error).replace(/^error: /, "");
       const remedy = 'Run "agent status" on a server. "agent check --machine" checks a machine without a cluster.';
@@ -94,7 +101,8 @@ function hasCluster({ kubeconfig, context, dataDir }: Options, dataDirectory: st
 async function ofMachine(options: Options) {
   const { config, join } = options;
   const settings = { ...(config ? {} : { dataDir: locateNode(options).dataDirectory }), ...nodeSettingsOf(options) };
-  const { dataDirectory } = await resolveConfig(settings);
+  const { dataDirectory, acmeDnsFile } = await resolveConfig(settings);
+  readDnsZones(acmeDnsFile);
   const file = config ? undefined : readNodeFile(dataPaths(dataDirectory).node);
   return checkMachine(await resolveConfig({ runtime: file?.runtime, apiPort: file?.apiPort, ...settings }), join);
 }

@@ -8,8 +8,8 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { CheckResult } from "#app/index.ts";
 import { limit } from "#cli/connection/follow.ts";
 import type { MemberInfo } from "#cluster/membership/index.ts";
-import { type ClusterState, explainProblem, findProblems } from "#features/problems.ts";
 import { errorMessage, Semaphore, splitHostPort } from "#lib/base/index.ts";
+import type { ProblemCatalog, CoreState } from "#api/problems/index.ts";
 import { clockDifferenceMsMax, checkResultOf, type NodeCheck } from "../app/checks/index.ts";
 import { readClusterState } from "./cluster-state.ts";
 
@@ -30,9 +30,16 @@ const answerWithinMs = 15_000;
  * Throws if the nodes cannot be listed. Skips the per-node checks if there is no leader, because the API server cannot
  * proxy to nodes then.
  */
-export async function checkCluster(client: Client, signal: AbortSignal): Promise<readonly ClusterCheckResult[]> {
+export async function checkCluster(
+  client: Client,
+  catalog: ProblemCatalog,
+  signal: AbortSignal,
+): Promise<readonly ClusterCheckResult[]> {
   const keys = ["nodes", "members", "certificates"] as const;
-  const { state, errors, isLeaderless } = await readClusterState(client, { keys, signal: limit(signal, 5000) });
+  const { state, errors, isLeaderless } = await readClusterState(client, catalog, {
+    keys,
+    signal: limit(signal, 5000),
+  });
   if (state.nodes === undefined) throw errors.get("nodes");
   const members = (state.members ?? []) as readonly MemberInfo[];
   const query = new URLSearchParams(
@@ -46,19 +53,34 @@ export async function checkCluster(client: Client, signal: AbortSignal): Promise
     asked.map(({ metadata }) => requests.run(() => askNode(client, metadata.name!, query, signal))),
   );
   return [
-    ...fromProblems("store", state.members && { members }, "a leader reaches all members"),
-    ...fromProblems("nodes", { nodes: state.nodes }, `${state.nodes.length} of ${state.nodes.length} are ready`),
-    ...fromProblems("certificates", state.certificates && { certificates: state.certificates }, "none expires soon"),
+    ...fromProblems(catalog, "store", state.members && { members }, "a leader reaches all members"),
+    ...fromProblems(
+      catalog,
+      "nodes",
+      { nodes: state.nodes },
+      `${state.nodes.length} of ${state.nodes.length} are ready`,
+    ),
+    ...fromProblems(
+      catalog,
+      "certificates",
+      state.certificates && { certificates: state.certificates },
+      "none expires soon",
+    ),
     ...compareVersions(state.nodes),
     ...compareClocks(answers.flatMap(({ clock }) => clock ?? [])),
     ...answers.flatMap(({ findings }) => findings),
   ];
 }
 
-function fromProblems(check: string, state: ClusterState | undefined, fine: string): readonly ClusterCheckResult[] {
+function fromProblems(
+  catalog: ProblemCatalog,
+  check: string,
+  state: CoreState | undefined,
+  fine: string,
+): readonly ClusterCheckResult[] {
   if (state === undefined) return [{ check, status: "skipped", message: "not available from the API server" }];
-  const findings = findProblems(state, { nowMs: Date.now() }).map((problem): ClusterCheckResult => {
-    const { what, remedy } = explainProblem(problem);
+  const findings = catalog.find(state, { nowMs: Date.now() }).map((problem): ClusterCheckResult => {
+    const { what, remedy } = catalog.explain(problem);
     const message = problem.detail ? `${what} ${problem.detail}` : what;
     return {
       check,

@@ -1,42 +1,49 @@
 /** Reads the objects from which `api/problems` derives problems. */
 import type { Client } from "#api/client/index.ts";
-import type { ProblemSource, StoreMember } from "#api/problems/index.ts";
-import { type ClusterState, problemSources } from "#features/problems.ts";
-
-type Key = keyof ClusterState;
+import {
+  coreSources,
+  type CoreState,
+  type ProblemCatalog,
+  type ProblemSource,
+  type StoreMember,
+} from "#api/problems/index.ts";
 
 export interface StateRequest {
   /** Defaults to all namespaces. */
   readonly namespace?: string | undefined;
   /** Defaults to all keys. */
-  readonly keys?: readonly Key[];
+  readonly keys?: readonly string[];
   readonly signal: AbortSignal;
 }
 
 export interface ReadState {
-  readonly state: ClusterState;
+  readonly state: CoreState;
   /** Errors for the lists that could not be read. */
-  readonly errors: ReadonlyMap<Key, unknown>;
+  readonly errors: ReadonlyMap<string, unknown>;
   /** The member list shows no leader, so requests that need a leader would hang. */
   readonly isLeaderless: boolean;
 }
 
 /** Custom resources need a leader because the API server may not have cached them yet. */
-const needsLeader = (key: Key): boolean =>
-  key === "certificates" || problemSources[key].path.startsWith("/apis/kubun.dev/");
+const needsLeader = (key: string, { path }: ProblemSource): boolean =>
+  key === "certificates" || path.startsWith("/apis/kubun.dev/");
 
 /** Reads from the API server's watch cache, which works without a quorum. Never throws. */
-export async function readClusterState(client: Client, request: StateRequest): Promise<ReadState> {
-  const { keys = Object.keys(problemSources) as Key[] } = request;
-  const members = keys.includes("members") ? read(client, problemSources.members, request) : Promise.resolve([]);
+export async function readClusterState(
+  client: Client,
+  { sources }: ProblemCatalog,
+  request: StateRequest,
+): Promise<ReadState> {
+  const { keys = Object.keys(sources) } = request;
+  const members = keys.includes("members") ? read(client, coreSources.members, request) : Promise.resolve([]);
   const isLeaderless = members.then(lacksLeader, () => false);
-  const readKey = async (key: Key) => {
-    if (needsLeader(key) && (await isLeaderless)) throw new Error("the store has no leader");
-    return key === "members" ? members : read(client, problemSources[key], request);
+  const readKey = async (key: string) => {
+    if (needsLeader(key, sources[key]!) && (await isLeaderless)) throw new Error("the store has no leader");
+    return key === "members" ? members : read(client, sources[key]!, request);
   };
   const results = await Promise.allSettled(keys.map(readKey));
   const state: Record<string, unknown> = {};
-  const errors = new Map<Key, unknown>();
+  const errors = new Map<string, unknown>();
   for (const [index, result] of results.entries()) {
     if (result.status === "fulfilled") state[keys[index]!] = result.value;
     else errors.set(keys[index]!, result.reason);

@@ -1,17 +1,16 @@
 /** Formats problems as text: what is wrong, since when, and what to do. */
 import { formatAge } from "#api/index.ts";
-import type { Problem, RootProblem } from "#api/problems/index.ts";
+import type { Problem, ProblemCatalog, RootProblem } from "#api/problems/index.ts";
 import { asTyped, oneLine, paragraph, paragraphWithCommand } from "#cli/output/text.ts";
-import { explainProblem } from "#features/problems.ts";
 
 /** Truncates user-controlled text, such as image names and termination messages of up to 4 KiB. */
 const shortened = (text: string): string => (text.length > 600 ? `${text.slice(0, 600)}…` : text);
 
 const consequencesShownMax = 10;
 
-export function formatProblem(problem: RootProblem, nowMs: number): string {
+export function formatProblem(catalog: ProblemCatalog, problem: RootProblem, nowMs: number): string {
   const { severity, detail, command, consequences = [] } = problem;
-  const { what, remedy } = explainProblem(problem);
+  const { what, remedy } = catalog.explain(problem);
   const more = consequences.length - consequencesShownMax;
   return (
     `${severity.toUpperCase().padEnd(9)} ${titleOf(problem, nowMs)}\n` +
@@ -21,15 +20,15 @@ export function formatProblem(problem: RootProblem, nowMs: number): string {
     (command ? `  Next    ${oneLine(asTyped(command))}\n` : "") +
     consequences
       .slice(0, consequencesShownMax)
-      .map((each) => formatConsequence(each, nowMs))
+      .map((each) => formatConsequence(catalog, each, nowMs))
       .join("") +
     (more > 0 ? `  Causes  ${more} more problems: ${asTyped("agent status -o yaml")}\n` : "")
   );
 }
 
-function formatConsequence(problem: Problem, nowMs: number): string {
+function formatConsequence(catalog: ProblemCatalog, problem: Problem, nowMs: number): string {
   const { detail, command } = problem;
-  const { what, remedy } = explainProblem(problem);
+  const { what, remedy } = catalog.explain(problem);
   const indent = " ".repeat(12);
   return (
     `  Causes  ${titleOf(problem, nowMs)}\n` +

@@ -3,11 +3,12 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { NodeConfig } from "#app/index.ts";
 import type { CommandEntry } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import type { ProblemCatalog } from "#api/problems/index.ts";
 
-export const healthCommands: readonly CommandEntry[] = [
-  { name: "status", load: async () => (await import("./status.ts")).statusCommand },
-  { name: "check", load: async () => (await import("./check.ts")).checkCommand },
-  { name: "support", load: async () => (await import("./support.ts")).supportCommand },
+export const healthCommands = (loadCatalog: () => Promise<ProblemCatalog>): readonly CommandEntry[] => [
+  { name: "status", load: async () => (await import("./status.ts")).statusCommand(await loadCatalog()) },
+  { name: "check", load: async () => (await import("./check.ts")).checkCommand(await loadCatalog()) },
+  { name: "support", load: async () => (await import("./support.ts")).supportCommand(await loadCatalog()) },
 ];
 
 /** Runs the preflight checks for `agent install`. */
@@ -16,11 +17,11 @@ export async function isMachineFit(io: Io, config: NodeConfig, peer: string | un
 }
 
 /** Tells `agent debug` when to stop waiting for its container. */
-export async function findStartFailure(pod: Pod): Promise<string | undefined> {
-  return (await import("./start-failure.ts")).findStartFailure(pod);
+export async function findStartFailure(catalog: ProblemCatalog, pod: Pod): Promise<string | undefined> {
+  return (await import("./start-failure.ts")).findStartFailure(catalog, pod);
 }
 
 /** Returns the status summary that `agent chaos run` compares with its test application's health. */
-export async function readStatusLine(io: Io, dataDir: string) {
-  return (await import("./status-line.ts")).readStatusLine(io, dataDir);
+export async function readStatusLine(io: Io, catalog: ProblemCatalog, dataDir: string) {
+  return (await import("./status-line.ts")).readStatusLine(io, catalog, dataDir);
 }

@@ -1,4 +1,5 @@
 import type { Io } from "#cli/terminal/io.ts";
+import type { ProblemCatalog } from "#api/problems/index.ts";
 import { collectStatus } from "./status.ts";
 
 const problemLengthMax = 400;
@@ -7,8 +8,8 @@ const problemLengthMax = 400;
  * Summarizes `agent status` for the node in `dataDir`: the first problem, the leader, and the voter and ready node
  * counts.
  */
-export async function readStatusLine(io: Io, dataDir: string) {
-  const { healthy, node, cluster, problem, problems } = await collectStatus(io, { dataDir });
+export async function readStatusLine(io: Io, catalog: ProblemCatalog, dataDir: string) {
+  const { healthy, node, cluster, problem, problems } = await collectStatus(io, catalog, { dataDir });
   const [first] = problems;
   const replica = node?.replica;
   const named = first && [`${first.object.kind} ${first.object.name}: ${first.what}`, first.detail ?? ""].join(" ");

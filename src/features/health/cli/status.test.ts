@@ -1,3 +1,4 @@
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { expect, test } from "bun:test";
 import { formatStatus, summarisePods } from "./status.ts";
 
@@ -58,8 +59,9 @@ test("the node and the API server respond", () => {
     detail: "no database\x1b[2J\n  Next    rm -r /",
     pods: { count: 2, names: [] },
   } as const;
-  expect(formatStatus({ healthy: false, node: { ...node, agent }, cluster, problems: [crashing] }, 300_000))
-    .toBe(`This node    n1, running for 90s (process 7, 100.0 MB)
+  expect(
+    formatStatus(problemCatalog, { healthy: false, node: { ...node, agent }, cluster, problems: [crashing] }, 300_000),
+  ).toBe(`This node    n1, running for 90s (process 7, 100.0 MB)
 Parts        kubelet (process 8), services (process 9, replaced 2 times)
 Data         /data
 API server   https://s, v1.36.0, NOT READY
@@ -80,6 +82,7 @@ CRITICAL  Deployment shop/web, 2 pods, for 5m
 test("neither the node nor the API server responds", () => {
   expect(
     formatStatus(
+      problemCatalog,
       { healthy: false, node: { ...node, problem: "no agent runs on /data" }, problem: "refused", problems: [] },
       0,
     ),
@@ -104,7 +107,8 @@ test("warns about a single point of failure, and shows nodes as Unknown without 
     unread: [],
     pods,
   };
-  const shown = (more: object) => formatStatus({ healthy: true, cluster: { ...known, ...more }, problems: [] }, 0);
+  const shown = (more: object) =>
+    formatStatus(problemCatalog, { healthy: true, cluster: { ...known, ...more }, problems: [] }, 0);
   expect(shown({})).toEndWith("\nNo problems.\n");
   expect(shown({ onlyVoter: "n1" })).toContain("\nNo problems.\nThe cluster is not highly available: while n1 is down");
   expect(shown({ unread: ["pods"] })).toEndWith("\nNo problems in this namespace.\n");
@@ -123,7 +127,7 @@ test("a component's suggested command is neither wrapped nor joined to the next 
     detail: "The port is closed.",
     remedy: `On n1, run: ${command}`,
   } as const;
-  expect(formatStatus({ healthy: false, problems: [problem] }, 0)).toContain(
+  expect(formatStatus(problemCatalog, { healthy: false, problems: [problem] }, 0)).toContain(
     `  Why     The port is closed.\n  To do   On n1, run:\n            ${command}\n`,
   );
 });

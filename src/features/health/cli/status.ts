@@ -6,7 +6,7 @@ import { accessSync, constants } from "node:fs";
 import { hostname } from "node:os";
 import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
 import { type PodPath, podPathsOf, type ServerPath, serverPathsOf, isSuspended } from "#api/kubun/index.ts";
-import type { Problem } from "#api/problems/index.ts";
+import type { CoreState, Problem, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
   type AgentStatus,
@@ -25,10 +25,9 @@ import { describeError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { asTyped, paragraph } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { type ClusterState, explainProblem, findProblems, groupByCause, problemSources } from "#features/problems.ts";
 import { errorMessage, formatBytes, within } from "#lib/base/index.ts";
 import { explainAgentFailure } from "./agent-failure.ts";
 import { readClusterState } from "./cluster-state.ts";
@@ -48,7 +47,8 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const statusCommand = syntax.runs(status);
+export const statusCommand = (catalog: ProblemCatalog): CommandDefinition =>
+  syntax.runs((io, ...input) => status(io, catalog, ...input));
 
 export interface NodeStatus {
   readonly dataDirectory: string;
@@ -133,18 +133,18 @@ const localAnswerMs = 1000;
 /** Listing takes longer in a large cluster. */
 const listsWithinMs = 30_000;
 
-async function status(io: Io, options: Options): Promise<number> {
-  const found = await withProgress(io, "querying the node and the cluster", () => collectStatus(io, options));
+async function status(io: Io, catalog: ProblemCatalog, options: Options): Promise<number> {
+  const found = await withProgress(io, "querying the node and the cluster", () => collectStatus(io, catalog, options));
   if (isDataFormat(options.output)) io.out(formatData(found, options.output));
-  else io.out(formatStatus(found, Date.now()));
+  else io.out(formatStatus(catalog, found, Date.now()));
   return found.healthy ? 0 : 1;
 }
 
-export async function collectStatus(io: Io, options: ConnectionOptions): Promise<Status> {
+export async function collectStatus(io: Io, catalog: ProblemCatalog, options: ConnectionOptions): Promise<Status> {
   const { dataDirectory, connection } = locateNode(options);
   const { file, damage } = readLocalNodeFile(dataDirectory);
   const kubeconfigs = { chosen: options.kubeconfig, implied: connection.kubeconfig };
-  if (file?.cluster.role === "worker" && !hasKubeconfig(kubeconfigs)) return workerStatus(dataDirectory, file);
+  if (file?.cluster.role === "worker" && !hasKubeconfig(kubeconfigs)) return workerStatus(catalog, dataDirectory, file);
   const localStatus = nodeStatus(dataDirectory, file, damage);
   const [node, { cluster, problem, state, unread, lacksKubeconfig }] = await Promise.all([localStatus, askCluster()]);
   // Fall back to the local replica's member list if the API is unavailable.
@@ -161,7 +161,8 @@ export async function collectStatus(io: Io, options: ConnectionOptions): Promise
       ? {}
       : { apiFailure: problem ?? notReady, unread: unread ?? [] };
   const problems = explainAll(
-    findProblems({ ...state, members, localNode, ...observed }, { nowMs: Date.now(), namespace: options.namespace }),
+    catalog,
+    catalog.find({ ...state, members, localNode, ...observed }, { nowMs: Date.now(), namespace: options.namespace }),
   );
   const healthy = cluster !== undefined && cluster.ready && problems.length === 0;
   return { healthy, ...(node && { node }), ...(cluster && { cluster }), ...(problem && { problem }), problems };
@@ -172,7 +173,7 @@ export async function collectStatus(io: Io, options: ConnectionOptions): Promise
       // A server that is cut off reports its own view, which the other servers would hide.
       const local = await within(io.clock, localAnswerMs, { result: localStatus, late: undefined });
       session = await openSession(io, { ...connection, failsOver: local?.replica?.leader !== "" });
-      return await clusterStatus(io, session, connection);
+      return await clusterStatus(io, catalog, session, connection);
     } catch (error) {
       const timedOut = (error as Error).name === "TimeoutError";
       const why = timedOut ? "it did not answer in time" : describeError(error).replace(/^error: /, "");
@@ -182,14 +183,14 @@ export async function collectStatus(io: Io, options: ConnectionOptions): Promise
 }
 
 interface ClusterAnswer extends Pick<Status, "cluster" | "problem"> {
-  readonly state?: ClusterState;
+  readonly state?: CoreState;
   readonly unread?: readonly { readonly source: string; readonly cause: string }[];
   readonly lacksKubeconfig?: boolean;
 }
 
-function explainAll(problems: readonly Problem[]): readonly ExplainedProblem[] {
-  const explain = (problem: Problem): ExplainedProblem => ({ ...problem, ...explainProblem(problem) });
-  return groupByCause(problems).map(({ consequences, ...root }) => ({
+function explainAll(catalog: ProblemCatalog, problems: readonly Problem[]): readonly ExplainedProblem[] {
+  const explain = (problem: Problem): ExplainedProblem => ({ ...problem, ...catalog.explain(problem) });
+  return catalog.groupByCause(problems).map(({ consequences, ...root }) => ({
     ...explain(root),
     ...(consequences && { consequences: consequences.map(explain) }),
   }));
@@ -202,7 +203,7 @@ async function findReadyServers({ cluster: { servers } }: NodeFile): Promise<rea
 }
 
 /** Reports only node problems. Pod problems are attributed to workloads, which a worker is not allowed to read. */
-async function workerStatus(dataDirectory: string, file: NodeFile): Promise<Status> {
+async function workerStatus(catalog: ProblemCatalog, dataDirectory: string, file: NodeFile): Promise<Status> {
   const [node, { servers, connection }] = await Promise.all([
     askKnownNode(dataDirectory, file),
     readWorkerState(dataDirectory, file),
@@ -214,8 +215,11 @@ async function workerStatus(dataDirectory: string, file: NodeFile): Promise<Stat
   const disconnection = known === undefined && isCutOff ? ports : failure;
   const localNode = { ...localStateOf(node, file), disconnection };
   const state = known && { nodes: [known.node], pods: known.pods };
-  const found = findProblems({ ...state, localNode }, { nowMs: Date.now() });
-  const problems = explainAll(found.filter(({ object }) => object.kind === "Node"));
+  const found = catalog.find({ ...state, localNode }, { nowMs: Date.now() });
+  const problems = explainAll(
+    catalog,
+    found.filter(({ object }) => object.kind === "Node"),
+  );
   const worker = {
     servers,
     reachesApi: known !== undefined,
@@ -280,13 +284,14 @@ function localStateOf({ nodeName: name, agent, dataDirectory, problem = "" }: No
 
 async function clusterStatus(
   io: Io,
+  catalog: ProblemCatalog,
   { client, server, upstream }: Session,
   options: ConnectionOptions,
 ): Promise<ClusterAnswer> {
   const ask = (path: string) => client.raw(path, { signal: limit(io.signal, answerWithinMs) });
   const version = (await (await ask("/version")).json()) as { gitVersion: string };
   const request = { namespace: options.namespace, signal: limit(io.signal, listsWithinMs) };
-  const { state, errors, isLeaderless } = await readClusterState(client, request);
+  const { state, errors, isLeaderless } = await readClusterState(client, catalog, request);
   const readyz = isLeaderless
     ? { ready: false, text: "" }
     : await ask("/readyz?verbose").then(
@@ -300,8 +305,8 @@ async function clusterStatus(
   // Other Kubernetes distributions do not serve kubun's API paths.
   const failures = [...errors].filter(([, error]) => !isReason(error, "NotFound"));
   // Checking one namespace must not require cluster-wide read permission.
-  const isOutOfScope = (source: keyof ClusterState, error: unknown) =>
-    options.namespace !== undefined && isReason(error, "Forbidden") && !problemSources[source].isPerNamespace;
+  const isOutOfScope = (source: string, error: unknown) =>
+    options.namespace !== undefined && isReason(error, "Forbidden") && !catalog.sources[source]!.isPerNamespace;
   const unread = failures
     .filter(([source, error]) => !isOutOfScope(source, error))
     .map(([source, error]) => ({ source, cause: errorMessage(error) }));
@@ -360,7 +365,11 @@ export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
 
 const problemsShownMax = 20;
 
-export function formatStatus({ cluster, healthy, node, problem, problems, worker }: Status, nowMs: number): string {
+export function formatStatus(
+  catalog: ProblemCatalog,
+  { cluster, healthy, node, problem, problems, worker }: Status,
+  nowMs: number,
+): string {
   const more = problems.length - problemsShownMax;
   return [
     ...(node ? [formatNode(node)] : []),
@@ -368,7 +377,7 @@ export function formatStatus({ cluster, healthy, node, problem, problems, worker
     ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
     formatPodPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
     ...(problem === undefined ? [] : [line("API server", node?.agent?.isStarting ? "has not started yet" : problem)]),
-    ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
+    ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(catalog, each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
     ...(cluster?.ready && problems.length === 0 ? [formatAllClear(cluster)] : []),
     ...(worker && healthy

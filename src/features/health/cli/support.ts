@@ -9,13 +9,13 @@ import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData } from "#cli/output/format.ts";
 import { shellWord } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { type ClusterState, explainProblem, findProblems, problemSources } from "#features/problems.ts";
 import { errorMessage, formatBytes, parseJson, Semaphore } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
+import { type ProblemCatalog, type CoreState, coreSources } from "#api/problems/index.ts";
 import { collectCheckResults } from "./check.ts";
 import { formatMemoryAccount } from "./memory-account.ts";
 import { Redaction, withoutCredentials } from "./redaction.ts";
@@ -34,19 +34,25 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const supportCommand = syntax.runs(support);
+export const supportCommand = (catalog: ProblemCatalog): CommandDefinition =>
+  syntax.runs((io, ...input) => support(io, catalog, ...input));
 
 /** Maximum number of nodes to collect metrics from. More would add little. */
 const nodesMax = 20;
 const listsAtOnce = 8;
 const textsAtOnce = 16;
 
-async function support(io: Io, given: string | undefined, { log, ...options }: Options): Promise<void> {
+async function support(
+  io: Io,
+  catalog: ProblemCatalog,
+  given: string | undefined,
+  { log, ...options }: Options,
+): Promise<void> {
   const name = `kubun-support-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}`;
   const path = given ?? `${name}.tar.gz`;
   if (existsSync(path)) throw new UsageError(`${path} exists; name another file`);
   const bundle = new Bundle();
-  await withProgress(io, "collecting", () => collect(io, bundle, options, log));
+  await withProgress(io, "collecting", () => collect(io, catalog, bundle, options, log));
   const entries = [...bundle.files()].map(([file, text]) => fileEntry(`${name}/${file}`, 0o644, Buffer.from(text)));
   const archive = Bun.gzipSync(Buffer.concat(await Array.fromAsync(writeTar(entries))));
   await writeFileDurably(resolve(path), [archive]);
@@ -58,21 +64,27 @@ async function support(io: Io, given: string | undefined, { log, ...options }: O
   );
 }
 
-async function collect(io: Io, bundle: Bundle, options: Omit<Options, "log">, logs: readonly string[]) {
+async function collect(
+  io: Io,
+  catalog: ProblemCatalog,
+  bundle: Bundle,
+  options: Omit<Options, "log">,
+  logs: readonly string[],
+) {
   const { dataDirectory, connection } = locateNode(options);
   const [{ problems: _, ...status }, findings] = await Promise.all([
-    collectStatus(io, options),
-    bundle.attempt("check.json", () => collectCheckResults(io, { ...options, filename: [] })),
+    collectStatus(io, catalog, options),
+    bundle.attempt("check.json", () => collectCheckResults(io, catalog, { ...options, filename: [] })),
   ]);
   const members = status.node?.replica?.members;
   const session = status.cluster && (await openSession(io, connection));
   const state = session ? await collectCluster(io, bundle, session.client, status.cluster?.ready === true) : {};
   if (!session) bundle.missing.push(`objects, metrics: ${status.problem}\n`);
   // Derive the problems again from the redacted state, because the problems in `status` quote unredacted messages.
-  const problems = findProblems({ members, ...bundle.redaction.withoutTraces(state) }, { nowMs: Date.now() });
+  const problems = catalog.find({ members, ...bundle.redaction.withoutTraces(state) }, { nowMs: Date.now() });
   bundle.addData("status.json", {
     ...status,
-    problems: problems.map((each) => ({ ...each, ...explainProblem(each) })),
+    problems: problems.map((each) => ({ ...each, ...catalog.explain(each) })),
   });
   if (findings) bundle.addData("check.json", findings);
   for (const [file, read] of Object.entries(machineSources(dataDirectory))) await bundle.addText(file, read);
@@ -81,7 +93,7 @@ async function collect(io: Io, bundle: Bundle, options: Omit<Options, "log">, lo
 }
 
 /** Adds objects and metrics to the bundle, and returns the objects with sensitive values removed. */
-async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<ClusterState> {
+async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<CoreState> {
   const read = async (path: string) => (await client.raw(path, { signal: limit(io.signal, 30_000) })).text();
   const readWithLeader = (path: string) =>
     isReady ? read(path) : Promise.reject(new Error("the API server is not ready"));
@@ -94,20 +106,20 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   };
   await Promise.all(Object.entries(objectSources).map(([key, path]) => lists.run(() => addList(key, path))));
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).map(({ metadata }) => metadata.name);
-  await bundle.addText("members.json", () => read(problemSources.members.path));
+  await bundle.addText("members.json", () => read(coreSources.members.path));
   const metrics = await bundle.attempt("metrics/apiserver.txt", () => read("/metrics"));
   if (metrics !== undefined) {
     await bundle.addText("metrics/apiserver.txt", () => metrics);
     await bundle.addText("memory.txt", () => formatMemoryAccount(metrics));
   }
   const texts = [
-    ["certificates.json", problemSources.certificates.path],
+    ["certificates.json", coreSources.certificates.path],
     ...nodes.map((node) => [`metrics/node-${node}.txt`, `/api/v1/nodes/${node}/proxy/metrics`] as const),
     ...nodes.map((node) => [`metrics/node-${node}.json`, `/api/v1/nodes/${node}/proxy/stats/summary`] as const),
   ] as const;
   const requests = new Semaphore(textsAtOnce);
   await Promise.all(texts.map(([file, path]) => bundle.addText(file, () => requests.run(() => readWithLeader(path)))));
-  return { ...state, ingressEvents: state["events"] } as ClusterState;
+  return { ...state, ingressEvents: state["events"] } as CoreState;
 }
 
 /** Redacts files when the archive is written, because only then are all secret values known. */

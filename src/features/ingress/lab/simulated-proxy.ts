@@ -2,7 +2,7 @@
 import { type Client, type InformerSet, resourceReferences } from "#api/client/index.ts";
 import type { Boot } from "#lab/library/machine/boot.ts";
 import { NetworkError } from "#lab/library/machine/network.ts";
-import type { NodeListener, PortHandler } from "#lab/library/machine/node-listener.ts";
+import type { NodeListener, PortHandler } from "#lab/library/machine/composition.ts";
 import { settings } from "#lab/library/machine/surroundings.ts";
 import { cidrsOf, concatBytes } from "#lib/base/index.ts";
 import {

@@ -5,3 +5,7 @@ export const ingressEnglish = {
   proxyAnnotations: "Proxy annotations",
   annotationOutcomes: { honoured: "applied", ignored: "no effect", refused: "refused" },
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof ingressEnglish> {}
+}

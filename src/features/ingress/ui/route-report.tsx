@@ -6,6 +6,7 @@ import type { View, ViewProps } from "#dashboard/browser/object/view.ts";
 import { useObjects } from "#dashboard/browser/state/lists.ts";
 import { t } from "#dashboard/browser/state/preferences.ts";
 import { routeReportResource } from "./resources.ts";
+import type { IngressState } from "../problems/state.ts";
 
 export const reportedView: View<KubeObject> = { Summary: RouteReport };
 
@@ -18,14 +19,10 @@ export function RouteReport({ resource: { kind }, object: { metadata } }: ViewPr
   );
   if (report === undefined) return null;
   const { annotations = [] } = report.spec;
+  const state: IngressState = { routeReports: [report] };
   return (
     <>
-      <OwnProblems
-        key={report.metadata.resourceVersion}
-        state={{ routeReports: [report] }}
-        namespace={namespace}
-        only={kind}
-      />
+      <OwnProblems key={report.metadata.resourceVersion} state={state} namespace={namespace} only={kind} />
       {annotations.length > 0 && (
         <Card title={t.proxyAnnotations}>
           <ul class="entries">

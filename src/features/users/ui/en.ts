@@ -18,3 +18,7 @@ export const userEnglish = {
   publicBindings: "Bindings that apply to everyone:",
   remainingBindings: "Bindings that still name the user:",
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof userEnglish> {}
+}

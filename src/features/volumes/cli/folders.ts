@@ -3,7 +3,7 @@ import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/index.ts";
 import { UsageError } from "#cli/errors.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
-import type { ClusterState } from "#features/problems.ts";
+import type { BackupState } from "#features/backup/problems/index.ts";
 import { directoryIdOf, surveyLocalVolumes, type UnknownFolder, type VolumeSurvey } from "../problems/survey.ts";
 
 export const survey = async (client: Client): Promise<VolumeSurvey> => surveyLocalVolumes(await readVolumes(client));
@@ -12,7 +12,7 @@ export const survey = async (client: Client): Promise<VolumeSurvey> => surveyLoc
  * Reads the inventories first. A directory is created after the API object of its volume, move or restore, so this
  * order never reports a new directory as unknown.
  */
-export async function readVolumes(client: Client): Promise<ClusterState> {
+export async function readVolumes(client: Client): Promise<BackupState> {
   const { items: inventories } = await client.list(localVolumeInventories, {});
   const { items: moves } = await client.list(volumeMoves, {});
   const { items: restoring } = await client.list(restores, {});

@@ -6,8 +6,8 @@ import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { backupRules, isInFuture } from "#features/backup/api/index.ts";
-import type { ClusterState } from "#features/problems.ts";
 import { formatBytes } from "#lib/base/index.ts";
+import type { BackupState } from "#features/backup/problems/index.ts";
 import { type ListedFolder, listLocalFolders } from "../problems/survey.ts";
 import { readVolumes } from "./folders.ts";
 
@@ -52,7 +52,7 @@ function locationOf({ state, node, folder }: ListedFolder): string {
   return state === "Mounted" || state === "Block" ? folder : `${node}/${folder}`;
 }
 
-async function readUsers(client: Client): Promise<ClusterState> {
+async function readUsers(client: Client): Promise<BackupState> {
   const [claims, pods, rules] = await Promise.all([
     client.list(resourceReferences.persistentVolumeClaims, {}),
     client.list(resourceReferences.pods, {}),

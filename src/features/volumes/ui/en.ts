@@ -28,3 +28,7 @@ export const volumeEnglish = {
     "The files are copied while the pods keep running. Then the pods stop briefly and restart on a node where they fit.",
   moveBegun: "The move has begun. If it fails, the overview says why.",
 };
+
+declare module "#dashboard/languages/index.ts" {
+  interface Texts extends Readonly<typeof volumeEnglish> {}
+}

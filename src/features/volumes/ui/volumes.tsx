@@ -13,10 +13,12 @@ import { t } from "#dashboard/browser/state/preferences.ts";
 import { amountOf } from "#dashboard/model/format.ts";
 import type { Tone } from "#dashboard/model/summaries.ts";
 import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
-import { type ClusterState, problemSources } from "#features/problems.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
+import { backupSources, type BackupState } from "#features/backup/problems/index.ts";
+import { coreSources } from "#api/problems/index.ts";
 import { type ListedFolder, listLocalFolders } from "../problems/survey.ts";
 
+const sources = { ...coreSources, ...backupSources };
 const sourceNames = [
   "persistentVolumes",
   "localVolumeInventories",
@@ -45,10 +47,10 @@ const tones: Readonly<Record<ListedFolder["state"], Tone>> = {
 };
 
 export function Volumes() {
-  const lists = sourceNames.map((name) => useList(problemSources[name].path));
+  const lists = sourceNames.map((name) => useList(sources[name].path));
   const known = lists.map(({ isComplete, items }) => (isComplete ? items : undefined));
   const rows = useMemo(
-    () => listLocalFolders(Object.fromEntries(sourceNames.map((name, index) => [name, known[index]])) as ClusterState),
+    () => listLocalFolders(Object.fromEntries(sourceNames.map((name, index) => [name, known[index]])) as BackupState),
     known,
   );
   // A cluster may not have the snapshot API, so the page does not wait for the last list.
@@ -141,7 +143,7 @@ function askToDecide({ source = "", claim }: ListedFolder, action: BackupRule["s
       });
     }
     const rule = newBackupRule({ source, action });
-    await request(`${problemSources.backupRules.path}/${rule.metadata.name}?fieldManager=dashboard&force=true`, {
+    await request(`${sources.backupRules.path}/${rule.metadata.name}?fieldManager=dashboard&force=true`, {
       method: "PATCH",
       body: rule,
       contentType: "application/apply-patch+yaml",
@@ -155,7 +157,7 @@ function askToDecide({ source = "", claim }: ListedFolder, action: BackupRule["s
 function askToMove({ claim, volume: volumeName, node: from }: ListedFolder): void {
   const act = async () => {
     const move = { apiVersion: "kubun.dev/v1alpha1", kind: "VolumeMove", metadata: { generateName: `${volumeName}-` } };
-    await request(problemSources.volumeMoves.path, { method: "POST", body: { ...move, spec: { volumeName, from } } });
+    await request(sources.volumeMoves.path, { method: "POST", body: { ...move, spec: { volumeName, from } } });
     return t.moveBegun;
   };
   ask({ title: t.moveQuestion(claim ?? volumeName!), text: t.moveText, verb: t.move, act });

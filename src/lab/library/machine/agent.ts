@@ -1,4 +1,4 @@
-/** Runs the component lists of `src/app` on a simulated machine, as `app/node.ts` does on a real one. */
+/** Runs the production component lists on a simulated machine, as `app/node.ts` does on a real one. */
 import {
   adminSocketServer,
   catchingEscapedErrors,
@@ -10,14 +10,13 @@ import {
   endNode,
   finished,
   isHostFunction,
-  type NodeIdentity,
   nodeIdentity,
+  type NodeIdentity,
   onStartedOffline,
   quorum,
-  serverComponents,
+  serverComposition,
   store,
   withStandIns,
-  workerComponents,
 } from "#app/public.ts";
 import { assert } from "#lib/base/index.ts";
 import { encodeRecord, nodeKey, type NodeRecord } from "#store/cluster/index.ts";
@@ -25,11 +24,17 @@ import type { Boot } from "./boot.ts";
 import { configOf } from "./config.ts";
 import { peerAddressOf, provideHostFunctions, type Serving, standInsOf } from "./stand-ins.ts";
 import { type Peer, settings } from "./surroundings.ts";
+import type { SimulationComposition } from "./composition.ts";
 
-export function createRunner(boot: Boot, identity: NodeIdentity, serving: Serving): ComponentRunner {
+export function createRunner(
+  boot: Boot,
+  { server, listeners }: SimulationComposition,
+  identity: NodeIdentity,
+  serving: Serving,
+): ComponentRunner {
   const { world, machine, options, surroundings } = boot;
   const config = configOf(machine, options.labels);
-  const simulated = withStandIns(standInsOf(boot, serving));
+  const simulated = withStandIns(standInsOf(boot, listeners, serving));
   const fail = (error: unknown) => surroundings.timeline.fail(error);
   const runner: ComponentRunner = new ComponentRunner({
     scope: "agent",
@@ -44,6 +49,7 @@ export function createRunner(boot: Boot, identity: NodeIdentity, serving: Servin
       return descriptor;
     },
   });
+  runner.provide(serverComposition, server);
   runner.provide(nodeIdentity, identity);
   runner.provide(adminSocketServer, { offer: () => () => undefined, close: async () => undefined });
   runner.provide(endNode, (why) => fail(new Error(`the agent on ${machine.name} has exited: ${why}`)));
@@ -54,10 +60,13 @@ export function createRunner(boot: Boot, identity: NodeIdentity, serving: Servin
   return runner;
 }
 
-export function componentsOf({ machine, surroundings }: Boot): ComponentList {
+export function componentsOf(
+  { machine, surroundings }: Boot,
+  { server, workerComponents }: SimulationComposition,
+): ComponentList {
   if (!machine.isServer) return workerComponents;
   const servers = surroundings.machines.filter(({ isServer }) => isServer);
-  return serverComponents.toSpliced(serverComponents.indexOf(quorum) + 1, 0, joinRecords(servers));
+  return server.components.toSpliced(server.components.indexOf(quorum) + 1, 0, joinRecords(servers));
 }
 
 /**

@@ -16,6 +16,7 @@ import { Programs } from "./programs.ts";
 import type { NodeRouting } from "./routing.ts";
 import type { Serving } from "./stand-ins.ts";
 import { areLinked, never, type Peer, settings, type Surroundings } from "./surroundings.ts";
+import type { SimulationComposition } from "./composition.ts";
 
 export interface MachineOptions extends NodeOptions {
   readonly id: number;
@@ -50,6 +51,7 @@ export class Machine implements Peer {
   failure: unknown;
   readonly #options: MachineOptions;
   readonly #surroundings: Surroundings;
+  readonly #composition: SimulationComposition;
   readonly #network: Network;
   readonly #host = createMemoryHost();
   readonly #programs: Programs;
@@ -60,7 +62,13 @@ export class Machine implements Peer {
   #runCount = 0;
   #isCutOff = false;
 
-  constructor(surroundings: Surroundings, network: Network, options: MachineOptions) {
+  constructor(
+    surroundings: Surroundings,
+    network: Network,
+    composition: SimulationComposition,
+    options: MachineOptions,
+  ) {
+    this.#composition = composition;
     this.#surroundings = surroundings;
     this.#network = network;
     this.#options = options;
@@ -205,9 +213,14 @@ export class Machine implements Peer {
     const write = (file: NodeFile): void => {
       if (!process.isDead) this.#nodeFile = file;
     };
-    const runner = createRunner(boot, new NodeIdentity(write, this.#nodeFile, { isFirstStart }), run);
+    const runner = createRunner(
+      boot,
+      this.#composition,
+      new NodeIdentity(write, this.#nodeFile, { isFirstStart }),
+      run,
+    );
     run.runner = runner;
-    await runner.start(componentsOf(boot));
+    await runner.start(componentsOf(boot, this.#composition));
     if (this.isServer) void runner.get(leadership).settled.then(() => (this.hasSettled = true));
   }
 

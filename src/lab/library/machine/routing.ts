@@ -2,13 +2,12 @@
 import { createInformerSet, type Informer, resourceReferences, type Transport } from "#api/client/index.ts";
 import { systemUser } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { simulatedListeners } from "#features/simulation.ts";
 import { isIp } from "#lib/base/index.ts";
 import { createLiveZone, type LiveZone, recordTypes, resolveName } from "#node/dns/index.ts";
 import { createProxy, type Dataplane, EndpointChooser, type Frontend } from "#node/proxy/index.ts";
 import type { Boot } from "./boot.ts";
 import { NetworkError } from "./network.ts";
-import type { NodeListener, PortHandler } from "./node-listener.ts";
+import type { NodeListener, PortHandler } from "./composition.ts";
 import { settings } from "./surroundings.ts";
 
 interface Rule {
@@ -22,15 +21,17 @@ const aliasesMax = 8;
 export class NodeRouting {
   readonly nodes: Informer<Node>;
   readonly #boot: Boot;
+  readonly #listeners: readonly NodeListener[];
   readonly #rules = new Map<string, Rule>();
   readonly #start: (listener: NodeListener) => Promise<PortHandler>;
   readonly #started = new Map<NodeListener, Promise<PortHandler>>();
   readonly #zone: LiveZone;
 
-  constructor(boot: Boot) {
+  constructor(boot: Boot, listeners: readonly NodeListener[]) {
     const { world, machine, clientFor, surroundings } = boot;
     const { dnsAddress: address, clusterDomain: domain } = settings;
     this.#boot = boot;
+    this.#listeners = listeners;
     const client = clientFor({ user: systemUser("system:kube-proxy"), userAgent: "kube-proxy" });
     const informers = createInformerSet({ world, client });
     this.#start = (listener) => listener.start(boot, client, informers);
@@ -78,7 +79,7 @@ export class NodeRouting {
   listenerAt(port: number): Transport | undefined {
     const rule = this.#rules.get(`${this.#boot.machine.address}/TCP/${port}`) ?? this.#rules.get(`/TCP/${port}`);
     if (rule) return async (request) => this.#follow(rule, undefined, port)(request);
-    const listener = simulatedListeners.find(({ ports }) => ports.includes(port));
+    const listener = this.#listeners.find(({ ports }) => ports.includes(port));
     if (listener === undefined) return undefined;
     return async (request) => (await this.#started.getOrInsertComputed(listener, this.#start))(request, port);
   }

@@ -16,6 +16,7 @@ import { observeWrites } from "./messages.ts";
 import { kubeletConnector, outboundTransport } from "./outbound.ts";
 import { NodeRouting } from "./routing.ts";
 import { never, type Peer, reaches, settings } from "./surroundings.ts";
+import type { NodeListener } from "./composition.ts";
 
 /** What the machine serves to the network. The fields are set as the stand-ins start. */
 export interface Serving {
@@ -27,7 +28,7 @@ export interface Serving {
 const nothing = () => undefined;
 
 /** Host components that have no stand-in here are skipped. */
-export function standInsOf(boot: Boot, serving: Serving): readonly StandIn[] {
+export function standInsOf(boot: Boot, listeners: readonly NodeListener[], serving: Serving): readonly StandIn[] {
   const { machine, surroundings } = boot;
   const { onMessage } = surroundings;
   const user = nodeUser(machine.name);
@@ -58,7 +59,7 @@ export function standInsOf(boot: Boot, serving: Serving): readonly StandIn[] {
     }),
     standIn(app.clientOfWorker, () => started(kubeletClient())),
     standIn(app.servicesProcess, () => {
-      serving.routing = new NodeRouting(boot);
+      serving.routing = new NodeRouting(boot, listeners);
       return finished;
     }),
     standIn(app.kubeletProcess, async () => {

@@ -1,6 +1,7 @@
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { reportApi, runApi } from "#lab/bench/index.ts";
+import type { ControlPlaneComposition } from "#app/index.ts";
 import { controlPlaneFlags, controlPlaneOf, count, printAndKeep, withCluster } from "./harness.ts";
 
 const syntax = defineCommand("api", "measure API requests per second, in process")
@@ -12,12 +13,14 @@ const syntax = defineCommand("api", "measure API requests per second, in process
 
 type Options = OptionsOf<typeof syntax>;
 
-export const benchApiCommand = syntax.runs(benchApi);
+export const benchApiCommand = (composition: ControlPlaneComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => benchApi(io, composition, ...input));
 
-async function benchApi(io: Io, options: Options): Promise<number> {
+async function benchApi(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const figures = await withCluster(io, options, "starting", (directory, { update }) =>
     runApi({
       ...controlPlaneOf(options, directory),
+      composition,
       objects: count("--objects", options.objects, 10_000),
       concurrency: count("--concurrency", options.concurrency, 32),
       secondsEach: count("--seconds", options.seconds, 3),

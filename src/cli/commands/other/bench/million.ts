@@ -1,7 +1,8 @@
 import { isDataFormat } from "#cli/output/format.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { lineCharts, type MillionFigures, reportMillion, runMillion } from "#lab/bench/index.ts";
+import type { ControlPlaneComposition } from "#app/index.ts";
 import {
   barWidth,
   controlPlaneFlags,
@@ -30,13 +31,15 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const benchMillionCommand = syntax.runs(benchMillion);
+export const benchMillionCommand = (composition: ControlPlaneComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => benchMillion(io, composition, ...input));
 
-async function benchMillion(io: Io, options: Options): Promise<number> {
+async function benchMillion(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const pods = count("--pods", options.pods, 1_000_000);
   const figures = await withCluster(io, options, "registering nodes", (directory, { update }) =>
     runMillion({
       ...controlPlaneOf(options, directory),
+      composition,
       pods,
       nodes: count("--nodes", options.nodes, 5_000),
       deployments: count("--deployments", options.deployments, 1_000),

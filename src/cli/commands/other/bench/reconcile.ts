@@ -1,6 +1,7 @@
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { reportReconcile, runReconcile } from "#lab/bench/index.ts";
+import type { ControlPlaneComposition } from "#app/index.ts";
 import {
   controlPlaneFlags,
   controlPlaneOf,
@@ -27,13 +28,15 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const benchReconcileCommand = syntax.runs(benchReconcile);
+export const benchReconcileCommand = (composition: ControlPlaneComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => benchReconcile(io, composition, ...input));
 
-async function benchReconcile(io: Io, options: Options): Promise<number> {
+async function benchReconcile(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const deployments = (options.deployments ?? "1,100,1000").split(",").map((each) => count("--deployments", each, 0));
   const figures = await withCluster(io, options, "registering nodes", (directory, { update }) =>
     runReconcile({
       ...controlPlaneOf(options, directory),
+      composition,
       deployments,
       nodes: count("--nodes", options.nodes, 100),
       replicas: count("--replicas", options.replicas, 10_000),

@@ -1,7 +1,7 @@
-import { agentCommand } from "#app/index.ts";
+import { agentCommand, type ControlPlaneComposition } from "#app/index.ts";
 import { UsageError } from "#cli/errors.ts";
 import { isDataFormat } from "#cli/output/format.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import {
   barChart,
@@ -30,14 +30,15 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const benchSchedulerCommand = syntax.runs(benchScheduler);
+export const benchSchedulerCommand = (composition: ControlPlaneComposition): CommandDefinition =>
+  syntax.runs((io, ...input) => benchScheduler(io, composition, ...input));
 
 /** Returns the exit code, which is 1 if a result check fails. */
-async function benchScheduler(io: Io, options: Options): Promise<number> {
+async function benchScheduler(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const chosen = chosenWorkloads(options.workload ?? "SchedulingBasic");
   const figures: SchedulerFigures[] = [];
   for (const workload of chosen) {
-    if (chosen.length === 1) figures.push(await measure(io, workload, options));
+    if (chosen.length === 1) figures.push(await measure(io, composition, workload, options));
     // Run each workload in a new process, so that its memory use and JIT state cannot affect the next.
     else figures.push(await inOwnProcess<SchedulerFigures>(["scheduler", "--workload", workload.name], options));
   }
@@ -59,7 +60,12 @@ function chosenWorkloads(words: string): readonly Workload[] {
   });
 }
 
-function measure(io: Io, workload: Workload, options: Options): Promise<SchedulerFigures> {
+function measure(
+  io: Io,
+  composition: ControlPlaneComposition,
+  workload: Workload,
+  options: Options,
+): Promise<SchedulerFigures> {
   const { nodes, initPods, pods } = options;
   const size: Size = {
     nodes: count("--nodes", nodes, workload.size.nodes),
@@ -69,6 +75,7 @@ function measure(io: Io, workload: Workload, options: Options): Promise<Schedule
   return withCluster(io, options, workload.name, (directory, { update }) =>
     runScheduler({
       ...controlPlaneOf(options, directory),
+      composition,
       workload,
       size,
       onProgress: (what, done, of) => update(`${workload.name}: ${done} of ${of} ${what}`),

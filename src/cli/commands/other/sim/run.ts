@@ -2,7 +2,7 @@
 import { gitCommit } from "#app/index.ts";
 import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import {
@@ -13,6 +13,7 @@ import {
   type SimulationRun,
   type Simulator,
 } from "#lab/sim/index.ts";
+import type { SimulationComposition } from "#lab/library/index.ts";
 
 const syntax = defineCommand(
   "run",
@@ -33,23 +34,27 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, "cluster" | "membership" | "messages" | "worker">;
 
-export const simRunCommand = syntax.runs(runSim);
+type LoadSimulation = () => Promise<SimulationComposition>;
+
+export const simRunCommand = (loadSimulation: LoadSimulation): CommandDefinition =>
+  syntax.runs((io, ...input) => runSim(io, loadSimulation, ...input));
 
 /** Interval between progress lines when there is no terminal, as in CI. */
 const reportMs = 10_000;
 
-async function runSim(io: Io, options: Options): Promise<number> {
+async function runSim(io: Io, loadSimulation: LoadSimulation, options: Options): Promise<number> {
   const { seed, from, seeds, seconds, jobs, ...flags } = options;
   const numbers = Object.entries({ seed, from, seeds, seconds, jobs }).flatMap(([name, text]) =>
     text === undefined ? [] : [[name, parseWholeNumber(`--${name}`, text)] as const],
   );
   const program = { self: [process.execPath, "sim", "run"], command: "agent sim run", commit: gitCommit };
-  return simulate(io, { ...flags, ...Object.fromEntries(numbers) }, program);
+  return simulate(io, loadSimulation, { ...flags, ...Object.fromEntries(numbers) }, program);
 }
 
 /** Runs the simulator and returns the exit code. Also used by `npm run sim`. */
 export async function simulate(
   io: Io,
+  loadSimulation: LoadSimulation,
   { cluster, membership, ...run }: SimulationRun & { readonly cluster?: boolean; readonly membership?: boolean },
   program: Pick<RunEnvironment, "self" | "command" | "commit">,
 ): Promise<number> {
@@ -59,7 +64,7 @@ export async function simulate(
   if (flag && run.messages) throw new UsageError(`--messages is for the simulation of the store; omit ${flag}`);
   const subject = flag
     ? {
-        simulate: cluster ? await loadClusterSimulator() : simulateMembership,
+        simulate: cluster ? await loadClusterSimulator(await loadSimulation()) : simulateMembership,
         self: [...program.self, flag],
         command: `${program.command} ${flag}`,
       }
@@ -79,8 +84,8 @@ export async function simulate(
   return hasPassed ? 0 : 1;
 }
 
-async function loadClusterSimulator(): Promise<Simulator> {
+async function loadClusterSimulator(composition: SimulationComposition): Promise<Simulator> {
   const { simulateCluster } = await import("#lab/cluster-sim/index.ts");
   const { nodePlatform } = await import("#lab/library/io.ts");
-  return (options) => simulateCluster(nodePlatform, options);
+  return (options) => simulateCluster(nodePlatform, composition, options);
 }

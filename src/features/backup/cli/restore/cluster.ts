@@ -5,6 +5,7 @@ import { hostPathId } from "#api/index.ts";
 import {
   loadInstall,
   type NodeChoice,
+  type NodeComposition,
   type NodeSettings,
   type OtherNode,
   planRestore,
@@ -45,14 +46,16 @@ export interface DisasterOptions extends SourceOptions, NodeChoice {
 /** Returns the exit code once the node has stopped or is installed. `settings` holds the `agent up` flags. */
 export async function restoreCluster(
   io: Io,
+  composition: NodeComposition,
   name: string | undefined,
   options: DisasterOptions,
   settings: NodeSettings,
 ): Promise<number> {
   if (options.install) (await loadInstall()).checkCanInstall();
+  await composition.checkConfig(await resolveConfig(settings));
   if (!(await writeDataDirectory(io, name, options, settings))) return 1;
-  if (options.install) return installNode(io, { settings });
-  if (options.start) return up(io, settings);
+  if (options.install) return installNode(io, composition, { settings });
+  if (options.start) return up(io, composition, settings);
   if (!isDataFormat(options.output))
     io.out('\nStart the node with "agent up" or "agent install". It then restores the volumes and the images.\n');
   return 0;

@@ -1,11 +1,11 @@
 /** The kinds, admission plugins and authorization rules that features add to every API server. */
 import { bundledDefinitions } from "#api/index.ts";
 import type { Additions } from "#apiserver/index.ts";
-import { alertKinds } from "./alerts/api/index.ts";
-import { autoscalerKinds } from "./autoscaler/api/index.ts";
-import { backupKinds } from "./backup/api/index.ts";
-import { ingressKinds } from "./ingress/api/index.ts";
-import { ingressAdmissionPlugins, routeReferences } from "./ingress/apiserver/index.ts";
+import { alertKinds } from "#features/alerts/api/index.ts";
+import { autoscalerKinds } from "#features/autoscaler/api/index.ts";
+import { backupKinds } from "#features/backup/api/index.ts";
+import { ingressKinds } from "#features/ingress/api/index.ts";
+import { ingressAdmissionPlugins, routeReferences } from "#features/ingress/apiserver/index.ts";
 
 export const additions: Additions = {
   kinds: [...alertKinds, ...autoscalerKinds, ...backupKinds, ...ingressKinds],

@@ -3,26 +3,18 @@
  * they cannot disagree. The dashboard runs this module in the browser, so the module must not import server-only code.
  */
 import {
-  applyRules,
   componentProblemDefinitions,
   coreSources,
-  type Explainable,
-  fillText,
-  type LocalState,
-  nestByCause,
-  type Observation,
-  type Problem,
+  createProblemCatalog,
   type ProblemSource,
-  type ProblemText,
-  type RootProblem,
   type Rule,
 } from "#api/problems/index.ts";
-import * as alerts from "./alerts/problems/index.ts";
-import * as autoscaler from "./autoscaler/problems/index.ts";
-import * as backup from "./backup/problems/index.ts";
-import * as health from "./health/problems/index.ts";
-import * as ingress from "./ingress/problems/index.ts";
-import * as volumes from "./volumes/problems/index.ts";
+import * as alerts from "#features/alerts/problems/index.ts";
+import * as autoscaler from "#features/autoscaler/problems/index.ts";
+import * as backup from "#features/backup/problems/index.ts";
+import * as health from "#features/health/problems/index.ts";
+import * as ingress from "#features/ingress/problems/index.ts";
+import * as volumes from "#features/volumes/problems/index.ts";
 
 export const problemDefinitions = {
   ...componentProblemDefinitions,
@@ -35,7 +27,6 @@ export const problemDefinitions = {
 };
 
 export type ProblemCode = keyof typeof problemDefinitions;
-export type ProblemTexts = Readonly<Record<ProblemCode, ProblemText>>;
 
 /** The objects from which problems are derived. An absent list is unknown, not empty. */
 export type ClusterState = alerts.AlertState & autoscaler.AutoscalerState & backup.BackupState & ingress.IngressState;
@@ -84,16 +75,4 @@ const rules: readonly Rule<ClusterState, ProblemCode>[] = [
   health.deletionProblems,
 ];
 
-/** Returns causes and consequences in one list, critical problems first. `groupByCause` nests them. */
-export const findProblems = (
-  state: ClusterState & LocalState,
-  observation: Observation,
-): readonly Problem<ProblemCode>[] => applyRules({ definitions: problemDefinitions, rules }, state, observation);
-
-/** Returns the problems that no other problem explains, each with its consequences. */
-export const groupByCause = (problems: readonly Problem[]): readonly RootProblem[] =>
-  nestByCause(problems, problemDefinitions);
-
-/** Returns what is wrong and how to fix it, in English unless `texts` holds a translation. */
-export const explainProblem = (problem: Explainable, texts: ProblemTexts = problemDefinitions): ProblemText =>
-  fillText(problem, texts[problem.code as ProblemCode]);
+export const problemCatalog = createProblemCatalog({ definitions: problemDefinitions, sources: problemSources, rules });

@@ -1,15 +1,17 @@
 import { expect, test } from "bun:test";
 import { probeComponent } from "#api/kubun/index.ts";
-import { adminSocketServer, endNode, nodeIdentity, onStartedOffline } from "./common/node.ts";
-import { checkList, stableValuesOf } from "./components/check-list.ts";
-import type { ComponentList } from "./components/component.ts";
-import { ownRunner } from "./components/runner.ts";
-import { leaderComponents, leadership } from "./leader.ts";
-import { leaderKey, onSettled } from "./leader/term.ts";
+import { adminSocketServer, endNode, nodeIdentity, onStartedOffline } from "#app/common/node.ts";
+import { checkList, stableValuesOf } from "#app/components/check-list.ts";
+import type { ComponentList } from "#app/components/component.ts";
+import { ownRunner } from "#app/components/runner.ts";
+import { leaderComponents } from "./leader.ts";
+import { leaderKey, onSettled } from "#app/leader/term.ts";
+import { leadership } from "#app/leader/leadership.ts";
+import { serverComposition } from "#app/server/composition.ts";
 import { serverComponents } from "./server.ts";
 import { workerComponents } from "./worker.ts";
 
-const given = [ownRunner, adminSocketServer, nodeIdentity, endNode, onStartedOffline];
+const given = [ownRunner, adminSocketServer, nodeIdentity, endNode, onStartedOffline, serverComposition];
 const valuesOf = (list: ComponentList) => list.flat().flatMap(stableValuesOf);
 
 test("every server and worker component comes after its dependencies", () => {

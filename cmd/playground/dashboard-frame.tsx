@@ -8,10 +8,14 @@ import {
   startLanguage,
   startNavigation,
 } from "#dashboard/browser/index.ts";
-import { simulatedHost } from "./simulated-host.tsx";
+import { simulatedHost } from "#playground/browser/simulated-host.tsx";
+import { translations } from "#cmd/dashboard/translations.ts";
+import { composition } from "#cmd/dashboard/composition.ts";
+import { setComposition } from "#dashboard/browser/state/composition.ts";
 
 const { port1, port2 } = new MessageChannel();
 parent.postMessage("api", { targetOrigin: "/", transfer: [port2] });
+setComposition(composition);
 setHost(simulatedHost(port1));
 startNavigation();
 followPreferences();
@@ -21,7 +25,7 @@ for (const type of ["click", "auxclick"])
   addEventListener(type, (event) => (event.target as Element).closest("a:not([download])") && event.preventDefault());
 
 async function start(): Promise<void> {
-  const [Shell] = await Promise.all([loadShell(), startLanguage()]);
+  const [Shell] = await Promise.all([loadShell(), startLanguage(translations)]);
   const App = () => <Shell key={language.value} />;
   render(<App />, document.getElementById("app")!);
 }

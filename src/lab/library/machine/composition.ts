@@ -1,5 +1,14 @@
 import type { Client, InformerSet } from "#api/client/index.ts";
+import type { ComponentList, ServerComposition } from "#app/public.ts";
 import type { Boot } from "./boot.ts";
+
+/** What simulated machines run. */
+export interface SimulationComposition {
+  readonly server: ServerComposition;
+  readonly workerComponents: ComponentList;
+  /** These stand in for the subprocesses of features. */
+  readonly listeners: readonly NodeListener[];
+}
 
 export type PortHandler = (request: Request, port: number) => Promise<Response>;
 

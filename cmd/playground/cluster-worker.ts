@@ -2,15 +2,16 @@
  * Entry point of the worker that runs one cluster. It keeps the page responsive, and its timers are not throttled in a
  * hidden tab.
  */
-import { realClock, startCluster } from "#lab/library/entry.ts";
-import { type ApiClient, type Engine, type Page, Session } from "./engine/index.ts";
-import { channelOn } from "./port-channel.ts";
+import { startCluster } from "#cmd/library/browser.ts";
+import { webParts } from "#lab/library/platforms/web-parts.ts";
+import { type ApiClient, type Engine, type Page, Session } from "#playground/engine/index.ts";
+import { channelOn } from "#playground/port-channel.ts";
 
 const started = Promise.withResolvers<Session>();
 
 const engine: Engine = {
   async start(scenario) {
-    started.resolve(await Session.start({ startCluster, realClock, scenario, page }));
+    started.resolve(await Session.start({ startCluster, realClock: webParts.realClock, scenario, page }));
   },
   run: async (line, files) => (await started.promise).run(line, files),
   act: async (action) => (await started.promise).act(action),

@@ -1,13 +1,15 @@
 /** Package entry point for browser pages and web workers. */
-import { startClusterOn } from "../cluster.ts";
-import type { Platform } from "../platform.ts";
-import type { Cluster, ClusterOptions } from "../types.ts";
-import { createTokenKeys } from "./token-keys.ts";
-import { webParts } from "./web-parts.ts";
+import { startClusterOn } from "#lab/library/cluster.ts";
+import type { Platform } from "#lab/library/platform.ts";
+import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
+import { createTokenKeys } from "#lab/library/platforms/token-keys.ts";
+import { webParts } from "#lab/library/platforms/web-parts.ts";
+import { simulation } from "./composition.ts";
 
-export * from "../public.ts";
+export * from "#lab/library/public.ts";
 
-export const startCluster = (options: ClusterOptions = {}): Promise<Cluster> => startClusterOn(platform, options);
+export const startCluster = (options: ClusterOptions = {}): Promise<Cluster> =>
+  startClusterOn(platform, simulation, options);
 
 // Use a MessageChannel, because browsers throttle timers (by up to a minute in a hidden tab) but not messages.
 const { port1, port2 } = new MessageChannel();

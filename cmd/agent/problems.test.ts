@@ -5,15 +5,7 @@ import { type ComponentProblemCode, componentProblemDefinitions } from "#api/pro
 import type { ProblemDefinition } from "#api/problems/definition.ts";
 import type { Problem } from "#api/problems/index.ts";
 import { ownDefinitions } from "./api-server.ts";
-import {
-  type ClusterState,
-  explainProblem,
-  findProblems,
-  groupByCause,
-  type ProblemCode,
-  problemDefinitions,
-  problemSources,
-} from "./problems.ts";
+import { type ClusterState, problemCatalog, type ProblemCode, problemDefinitions, problemSources } from "./problems.ts";
 
 const nowMs = Date.parse("2026-06-01T12:00:00Z");
 const ago = (seconds: number) => new Date(nowMs - seconds * 1000).toISOString();
@@ -167,7 +159,7 @@ const unsaved = (spec: object) => ({
   ],
 });
 
-const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
+const find = (state: object): readonly Problem[] => problemCatalog.find(state as ClusterState, { nowMs });
 
 const awaited = (as: string) => ({ nodes: [{ metadata: { name: "n1", annotations: { "kubun.dev/awaited": as } } }] });
 
@@ -444,7 +436,7 @@ describe("each example has exactly its problem, with a value for each placeholde
     // Some problems occur only together with an unreachable node.
     const problems = find(state).filter((each) => code === "NodeSilent" || each.code !== "NodeSilent");
     expect(problems.map((each): string => each.code)).toEqual([code]);
-    expect(Object.values(explainProblem(problems[0]!)).join()).not.toContain("{");
+    expect(Object.values(problemCatalog.explain(problems[0]!)).join()).not.toContain("{");
   });
 });
 
@@ -471,7 +463,7 @@ describe("component problems", () => {
     const local = find({ localNode: { name: "n1", components: [{ name: "http-proxy", problems }] } });
     expect(remote).toMatchObject(problems);
     expect(remote.map((each) => ({ ...each, since: undefined }))).toEqual(local as never);
-    expect(Object.values(explainProblem(remote[1]!)).join()).not.toContain("{");
+    expect(Object.values(problemCatalog.explain(remote[1]!)).join()).not.toContain("{");
   });
 
   test("a tenant's text in a detail cannot add a remedy or a problem", () => {
@@ -499,7 +491,7 @@ describe("a pod on an unreachable node", () => {
   test("is one problem with its waiting successor, listed under the node", () => {
     const spec = { ...state.pods[0]!.spec, nodeName: undefined };
     const successor = pod("b", {}, { phase: "Pending", spec });
-    expect(groupByCause(find({ ...state, pods: [...state.pods, successor] }))).toMatchObject([
+    expect(problemCatalog.groupByCause(find({ ...state, pods: [...state.pods, successor] }))).toMatchObject([
       { code: "NodeSilent", consequences: [{ code: "WorkloadWaitsForNode", object: { name: "web" } }] },
     ]);
   });
@@ -518,7 +510,7 @@ describe("causes", () => {
 
   test("one dead node is one problem, with its consequences under it", () => {
     const pinned = { nodeName: undefined, nodeSelector: { "kubernetes.io/hostname": "n1" } };
-    const roots = groupByCause(
+    const roots = problemCatalog.groupByCause(
       find({
         ...disks([], { persistentVolumes: [localVolume] }),
         nodes: [node(condition("Ready", "Unknown"), condition("DiskPressure", "True"))],
@@ -540,7 +532,7 @@ test("an image that was lost on its original node is reported immediately", () =
 
 test("objects of a namespace that was not listed are not missing", () => {
   const state = { ...examples.WebhookUnavailable, ...examples.BackupPasswordMissing };
-  expect(findProblems(state, { nowMs, namespace: "other" })).toEqual([]);
+  expect(problemCatalog.find(state, { nowMs, namespace: "other" })).toEqual([]);
 });
 
 describe("no problem", () => {
@@ -705,7 +697,7 @@ test("directories owned by a volume, a snapshot or a move are not reported, and 
 test("a pod that waits for the volume of a lost node gets no advice about its requests", () => {
   const spec = { nodeName: undefined, volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] };
   const problems = find({ ...examples.VolumeNodeLost, pods: [pod("a", {}, { phase: "Pending", spec })] });
-  expect(problems.map((each) => explainProblem(each).remedy)).toEqual([
+  expect(problems.map((each) => problemCatalog.explain(each).remedy)).toEqual([
     expect.stringContaining("agent volume restore data -n shop --empty"),
   ]);
 });
@@ -742,7 +734,9 @@ test.each(["jobs", "daemonSets"])("the Service of one of the %s needs no running
 test("a Service for component metrics needs no pods", () => {
   const spec = { selector: { component: "etcd" }, ports: [{ port: 2381, targetPort: 2381, protocol: "TCP" as const }] };
   const services = ["kube-system", "shop"].map((namespace) => ({ ...meta("etcd", { namespace }), spec }));
-  expect(findProblems({ services, pods: [] }, { nowMs }).map(({ object }) => object.namespace)).toEqual(["shop"]);
+  expect(problemCatalog.find({ services, pods: [] }, { nowMs }).map(({ object }) => object.namespace)).toEqual([
+    "shop",
+  ]);
 });
 
 test("each list is read from a path that the API serves", () => {

@@ -2,11 +2,12 @@
 import { signal } from "@preact/signals";
 import { render } from "preact";
 import { startLanguage, tell } from "#dashboard/browser/index.ts";
-import { type Scenario, scenarioOf } from "../scenario.ts";
-import { lastLesson } from "./progress.ts";
-import { App } from "./views/app.tsx";
-import { Visit } from "./visit.ts";
-import { words } from "./words.ts";
+import { type Scenario, scenarioOf } from "#playground/scenario.ts";
+import { lastLesson } from "#playground/browser/progress.ts";
+import { App } from "#playground/browser/views/app.tsx";
+import { Visit } from "#playground/browser/visit.ts";
+import { words } from "#playground/browser/words.ts";
+import { translations } from "#cmd/dashboard/translations.ts";
 
 const root = document.getElementById("app")!;
 /** The build writes the URLs of the other entry points into the page. */
@@ -14,7 +15,7 @@ const { worker, dashboardScript, dashboardStyles } = root.dataset as Record<stri
 const dashboardDocument = `<!doctype html><link rel="stylesheet" href="${dashboardStyles}">
 <script type="module" src="${dashboardScript}"></script><div id="app"></div>`;
 
-const languageReady = startLanguage().catch(() => undefined);
+const languageReady = startLanguage(translations).catch(() => undefined);
 // Put the resumed lesson in the address, so that the Back button returns to it.
 if (location.hash === "" && lastLesson() !== "") history.replaceState(null, "", `#${lastLesson()}`);
 const current = signal(new Visit(scenarioOfAddress(), worker!));

@@ -1,0 +1,196 @@
+/** Lists all commands in the order of `agent --help`. A command that needs feature code receives it as an argument. */
+import { alertCommands } from "#features/alerts/cli/index.ts";
+import { planScale } from "#features/autoscaler/cli/index.ts";
+import { backupCommands, volumeBackupCommands } from "#features/backup/cli/index.ts";
+import { composeCommands } from "#features/compose/cli/index.ts";
+import { deployCommands } from "#features/deploy/cli/index.ts";
+import { findStartFailure, healthCommands, isMachineFit, readStatusLine } from "#features/health/cli/index.ts";
+import { ingressCertsCommands } from "#features/ingress/cli/index.ts";
+import { localCommands } from "#features/local/cli/index.ts";
+import { registryImageCommands } from "#features/registry/cli/index.ts";
+import { rotationCommands } from "#features/rotation/cli/index.ts";
+import { volumeListCommands, volumeRecoveryCommands } from "#features/volumes/cli/index.ts";
+import type { AgentCommand } from "#cli/program/command.ts";
+import { createRoot } from "#cli/program/root.ts";
+import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
+import type { Io } from "#cli/terminal/io.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { loadControlPlane, loadProblemCatalog, loadSimulation, node } from "./composition.ts";
+
+/** Loads the commands that the command line `words` needs, or all commands if it is absent. */
+export function createProgram(io: Io, words?: readonly string[]): Promise<AgentCommand> {
+  const description = "Kubernetes in one binary: a node, its control plane, and a small kubectl.";
+  const groups = [
+    { heading: "This node:", commands: nodeCommands },
+    { heading: "The cluster:", commands: clusterCommands },
+    { heading: "Objects:", commands: objectCommands },
+    { heading: "Editing:", commands: changeCommands },
+    { heading: "Troubleshooting:", commands: inspectionCommands },
+    { heading: "Other:", commands: otherCommands },
+  ];
+  return createRoot(io, { name: "agent", description, groups }, words);
+}
+
+const explainStartFailure = async (pod: Pod) => findStartFailure(await loadProblemCatalog(), pod);
+const readStatus = async (io: Io, dataDir: string) => readStatusLine(io, await loadProblemCatalog(), dataDir);
+
+const nodeCommands: readonly CommandEntry[] = [
+  { name: "up", load: async () => (await import("#cli/commands/node/up.ts")).upCommand(node) },
+  { name: "join", load: async () => (await import("#cli/commands/node/join.ts")).joinCommand(node) },
+  {
+    name: "install",
+    load: async () => (await import("#cli/commands/node/install.ts")).installCommand(node, isMachineFit),
+  },
+  ...localCommands,
+  { name: "leave", load: async () => (await import("#cli/commands/node/leave.ts")).leaveCommand(node) },
+  ...healthCommands(loadProblemCatalog),
+  { name: "kubeconfig", load: async () => (await import("#cli/commands/node/kubeconfig.ts")).kubeconfigCommand },
+  defineCommand("image", "manage the embedded runtime's images").subcommands([
+    { name: "list", load: async () => (await import("#cli/commands/node/image/list.ts")).imageListCommand },
+    { name: "pull", load: async () => (await import("#cli/commands/node/image/pull.ts")).imagePullCommand },
+    ...registryImageCommands,
+    { name: "import", load: async () => (await import("#cli/commands/node/image/import.ts")).imageImportCommand },
+    {
+      name: "build-self",
+      load: async () => (await import("#cli/commands/node/image/build-self.ts")).imageBuildSelfCommand,
+    },
+    { name: "rm", load: async () => (await import("#cli/commands/node/image/rm.ts")).imageRmCommand },
+  ]),
+  { name: "stop", load: async () => (await import("#cli/commands/node/stop.ts")).stopCommand },
+  { name: "reset", load: async () => (await import("#cli/commands/node/reset.ts")).resetCommand(node) },
+  { name: "uninstall", load: async () => (await import("#cli/commands/node/uninstall.ts")).uninstallCommand(node) },
+  { name: "envtest", load: async () => (await import("#cli/commands/node/envtest.ts")).envtestCommand },
+];
+
+const clusterCommands: readonly CommandEntry[] = [
+  { name: "user", load: async () => (await import("#cli/commands/cluster/user/index.ts")).userCommand },
+  { name: "token", load: async () => (await import("#cli/commands/cluster/token/index.ts")).tokenCommand },
+  { name: "member", load: async () => (await import("#cli/commands/cluster/member/index.ts")).memberCommand },
+  defineCommand("certs", "show and renew certificates").subcommands([
+    { name: "show", load: async () => (await import("#cli/commands/cluster/certs/show.ts")).certsShowCommand },
+    ...ingressCertsCommands,
+    { name: "rotate", load: async () => (await import("#cli/commands/cluster/certs/rotate.ts")).certsRotateCommand },
+  ]),
+  {
+    name: "encryption",
+    load: async () => (await import("#cli/commands/cluster/encryption/index.ts")).encryptionCommand,
+  },
+  ...rotationCommands,
+  defineCommand("volume", "list, move and restore volumes, and set backup rules").subcommands([
+    ...volumeListCommands,
+    ...volumeBackupCommands,
+    { name: "move", load: async () => (await import("#cli/commands/cluster/volume/move.ts")).volumeMoveCommand },
+    ...volumeRecoveryCommands,
+  ]),
+  ...backupCommands(node),
+  ...alertCommands,
+  { name: "snapshot", load: async () => (await import("#cli/commands/cluster/snapshot/index.ts")).snapshotCommand },
+  { name: "recover", load: async () => (await import("#cli/commands/cluster/recover.ts")).recoverCommand },
+  { name: "upgrade", load: async () => (await import("#cli/commands/cluster/upgrade.ts")).upgradeCommand },
+];
+
+const objectCommands: readonly CommandEntry[] = [
+  ...deployCommands(loadProblemCatalog),
+  ...composeCommands,
+  { name: "apply", load: async () => (await import("#cli/commands/objects/apply.ts")).applyCommand },
+  { name: "create", load: async () => (await import("#cli/commands/objects/create/index.ts")).createCommand },
+  { name: "run", load: async () => (await import("#cli/commands/objects/run.ts")).runCommand(explainStartFailure) },
+  { name: "expose", load: async () => (await import("#cli/commands/objects/expose.ts")).exposeCommand },
+  { name: "get", load: async () => (await import("#cli/commands/objects/get.ts")).getCommand },
+  { name: "describe", load: async () => (await import("#cli/commands/objects/describe.ts")).describeCommand },
+  { name: "delete", load: async () => (await import("#cli/commands/objects/delete.ts")).deleteCommand },
+  { name: "scale", load: async () => (await import("#cli/commands/objects/scale.ts")).scaleCommand },
+  { name: "rollout", load: async () => (await import("#cli/commands/objects/rollout/index.ts")).rolloutCommand },
+  { name: "wait", load: async () => (await import("#cli/commands/objects/wait.ts")).waitCommand },
+];
+
+const changeCommands: readonly CommandEntry[] = [
+  { name: "diff", load: async () => (await import("#cli/commands/changes/diff.ts")).diffCommand },
+  { name: "edit", load: async () => (await import("#cli/commands/changes/edit.ts")).editCommand },
+  { name: "patch", load: async () => (await import("#cli/commands/changes/patch.ts")).patchCommand },
+  { name: "set", load: async () => (await import("#cli/commands/changes/set/index.ts")).setCommand },
+  { name: "label", load: async () => (await import("#cli/commands/changes/label.ts")).labelCommand },
+  { name: "annotate", load: async () => (await import("#cli/commands/changes/annotate.ts")).annotateCommand },
+  { name: "taint", load: async () => (await import("#cli/commands/changes/taint.ts")).taintCommand },
+  { name: "cordon", load: async () => (await import("#cli/commands/changes/cordon.ts")).cordonCommand },
+  { name: "uncordon", load: async () => (await import("#cli/commands/changes/uncordon.ts")).uncordonCommand },
+  { name: "drain", load: async () => (await import("#cli/commands/changes/drain.ts")).drainCommand },
+];
+
+const inspectionCommands: readonly CommandEntry[] = [
+  { name: "logs", load: async () => (await import("#cli/commands/inspection/logs.ts")).logsCommand },
+  { name: "exec", load: async () => (await import("#cli/commands/inspection/exec.ts")).execCommand },
+  { name: "attach", load: async () => (await import("#cli/commands/inspection/attach.ts")).attachCommand },
+  { name: "events", load: async () => (await import("#cli/commands/inspection/events.ts")).eventsCommand },
+  { name: "top", load: async () => (await import("#cli/commands/inspection/top.ts")).topCommand },
+  {
+    name: "debug",
+    load: async () => (await import("#cli/commands/inspection/debug.ts")).debugCommand(explainStartFailure),
+  },
+  { name: "cp", load: async () => (await import("#cli/commands/inspection/cp.ts")).cpCommand },
+  {
+    name: "port-forward",
+    load: async () => (await import("#cli/commands/inspection/port-forward.ts")).portForwardCommand,
+  },
+  { name: "explain", load: async () => (await import("#cli/commands/inspection/explain.ts")).explainCommand },
+  {
+    name: "api-resources",
+    load: async () => (await import("#cli/commands/inspection/api-resources.ts")).apiResourcesCommand,
+  },
+  { name: "auth", load: async () => (await import("#cli/commands/inspection/auth/index.ts")).authCommand },
+  { name: "history", load: async () => (await import("#cli/commands/inspection/history/index.ts")).historyCommand },
+  { name: "plan", load: async () => (await import("#cli/commands/inspection/plan.ts")).planCommand(planScale) },
+  { name: "dashboard", load: async () => (await import("#cli/commands/inspection/dashboard.ts")).dashboardCommand },
+];
+
+const otherCommands: readonly CommandEntry[] = [
+  { name: "hello", load: async () => (await import("#cli/commands/other/hello.ts")).helloCommand },
+  defineCommand("bench", "run benchmarks on this machine")
+    .needsLinux()
+    .subcommands([
+      { name: "store", load: async () => (await import("#cli/commands/other/bench/store.ts")).benchStoreCommand },
+      {
+        name: "api",
+        load: async () => (await import("#cli/commands/other/bench/api.ts")).benchApiCommand(await loadControlPlane()),
+      },
+      {
+        name: "scheduler",
+        load: async () =>
+          (await import("#cli/commands/other/bench/scheduler.ts")).benchSchedulerCommand(await loadControlPlane()),
+      },
+      {
+        name: "million",
+        load: async () =>
+          (await import("#cli/commands/other/bench/million.ts")).benchMillionCommand(await loadControlPlane()),
+      },
+      {
+        name: "reconcile",
+        load: async () =>
+          (await import("#cli/commands/other/bench/reconcile.ts")).benchReconcileCommand(await loadControlPlane()),
+      },
+    ]),
+  defineCommand("sim", "simulate the store under faults").subcommands([
+    { name: "run", load: async () => (await import("#cli/commands/other/sim/run.ts")).simRunCommand(loadSimulation) },
+  ]),
+  defineCommand("chaos", "inject faults into real clusters, and check them")
+    .needsLinux()
+    .subcommands([
+      {
+        name: "run",
+        load: async () => (await import("#cli/commands/other/chaos/run.ts")).chaosRunCommand(readStatus),
+      },
+      {
+        name: "maintenance",
+        load: async () => (await import("#cli/commands/other/chaos/maintenance.ts")).chaosMaintenanceCommand,
+      },
+      { name: "parts", load: async () => (await import("#cli/commands/other/chaos/parts.ts")).chaosPartsCommand },
+      { name: "check", load: async () => (await import("#cli/commands/other/chaos/check.ts")).chaosCheckCommand },
+    ]),
+  { name: "completion", load: async () => (await import("#cli/commands/other/completion.ts")).completionCommand },
+  { name: "version", load: async () => (await import("#cli/commands/other/version.ts")).versionCommand },
+  {
+    name: "__complete",
+    isHidden: true,
+    load: async () => (await import("#cli/completion/complete.ts")).completeCommand(createProgram),
+  },
+];

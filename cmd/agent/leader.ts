@@ -1,0 +1,35 @@
+/** The components that run on a server only while it is the elected leader. */
+import { alerts } from "#features/alerts/app/leader.ts";
+import { nodeAutoscaler } from "#features/autoscaler/app/node-autoscaler.ts";
+import { restoredBackup } from "#features/backup/app/restored-backup.ts";
+import type { ComponentList } from "#app/components/component.ts";
+import { apiServiceAvailability } from "#app/leader/api-services.ts";
+import { controllers } from "#app/leader/controllers.ts";
+import { credentialExpiry } from "#app/leader/credential-expiry.ts";
+import { dnsPolicyCheck } from "#app/leader/dns-policies.ts";
+import { authorityRotation, certificateWarnings, encryptionKeys, rotationPhases } from "#app/leader/keys.ts";
+import { deletedWorkers, raftMembership, restoredNodes } from "#app/leader/membership.ts";
+import { scheduledSnapshots, snapshotWarnings } from "#app/leader/scheduled-snapshots.ts";
+import { scheduler } from "#app/leader/scheduler.ts";
+import { upgradeRollout } from "#app/leader/upgrade-rollout.ts";
+
+export const leaderComponents: ComponentList = [
+  restoredNodes,
+  restoredBackup,
+  raftMembership,
+  encryptionKeys,
+  deletedWorkers,
+  authorityRotation,
+  rotationPhases,
+  certificateWarnings,
+  credentialExpiry,
+  controllers,
+  scheduler,
+  nodeAutoscaler,
+  apiServiceAvailability,
+  dnsPolicyCheck,
+  snapshotWarnings,
+  scheduledSnapshots,
+  upgradeRollout,
+  alerts,
+];

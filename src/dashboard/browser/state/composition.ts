@@ -1,0 +1,18 @@
+import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { FeaturePage } from "../shell/feature-page.ts";
+
+/** What features add to the dashboard. Their texts are passed to `startLanguage`. */
+export interface DashboardComposition {
+  /** In menu order. */
+  readonly pages: readonly FeaturePage[];
+  /** The `View` of each resource, by its name, such as `ingresses.networking.k8s.io`. */
+  readonly views: ReadonlyMap<string, unknown>;
+  readonly problemCatalog: ProblemCatalog;
+}
+
+/** The bundle's entry point must call `setComposition` before it renders the shell. */
+export let composition: DashboardComposition;
+
+export function setComposition(chosen: DashboardComposition): void {
+  composition = chosen;
+}
