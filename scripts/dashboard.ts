@@ -52,7 +52,7 @@ async function bundle(entry: string, options: Partial<BuildConfig> = {}) {
  * Other layers' index files export all kinds, and modules that need a server. None has import side effects, so the
  * bundler may drop the unused ones.
  */
-const onlyWhatIsUsed: BunPlugin = {
+export const onlyWhatIsUsed: BunPlugin = {
   name: "only what is used",
   setup(build) {
     // The bundler provides a browser polyfill for node:path.

@@ -246,10 +246,7 @@ const features: Record<string, readonly string[]> = {
 };
 
 interface Place {
-  /**
-   * The core layer in which the code runs. The code may import any file in that layer, and anything that the layer may
-   * import.
-   */
+  /** The core layer in which the code runs. The code may import that layer, and whatever the layer may import. */
   readonly host: string;
   /** Additional core layers. */
   readonly layers?: readonly string[];
@@ -538,10 +535,10 @@ describe("tidy", () => {
 
   test("other folders are only imported through index.ts, io.ts, entry.ts, public.ts or generated types", () => {
     const publicFiles = /\/(index|io|entry|public)\.ts$|^src\/api\/types\//;
-    const wrong = wrongImports(production, (target, { path, folder }) => {
+    const wrong = wrongImports(production, (target, { folder }) => {
       // Other tests restrict who may import a feature.
       if (isOfFeatures(target) || publicFiles.test(target)) return false;
-      return folderOf(target) !== folder && folderOf(target) !== hostOf(path);
+      return folderOf(target) !== folder;
     });
     expect(wrong).toEqual([]);
   });

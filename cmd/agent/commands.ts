@@ -1,4 +1,9 @@
 /** Lists all commands in the order of `agent --help`. A command that needs feature code receives it as an argument. */
+import type { Pod } from "#api/types/core.v1.ts";
+import type { AgentCommand } from "#cli/program/command.ts";
+import { createRoot } from "#cli/program/root.ts";
+import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
+import type { Io } from "#cli/terminal/io.ts";
 import { alertCommands } from "#features/alerts/cli/index.ts";
 import { planScale } from "#features/autoscaler/cli/index.ts";
 import { backupCommands, volumeBackupCommands } from "#features/backup/cli/index.ts";
@@ -10,11 +15,6 @@ import { localCommands } from "#features/local/cli/index.ts";
 import { registryImageCommands } from "#features/registry/cli/index.ts";
 import { rotationCommands } from "#features/rotation/cli/index.ts";
 import { volumeListCommands, volumeRecoveryCommands } from "#features/volumes/cli/index.ts";
-import type { AgentCommand } from "#cli/program/command.ts";
-import { createRoot } from "#cli/program/root.ts";
-import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import type { Pod } from "#api/types/core.v1.ts";
 import { loadControlPlane, loadProblemCatalog, loadSimulation, node } from "./composition.ts";
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */

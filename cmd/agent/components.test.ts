@@ -4,10 +4,10 @@ import { adminSocketServer, endNode, nodeIdentity, onStartedOffline } from "#app
 import { checkList, stableValuesOf } from "#app/components/check-list.ts";
 import type { ComponentList } from "#app/components/component.ts";
 import { ownRunner } from "#app/components/runner.ts";
-import { leaderComponents } from "./leader.ts";
-import { leaderKey, onSettled } from "#app/leader/term.ts";
 import { leadership } from "#app/leader/leadership.ts";
+import { leaderKey, onSettled } from "#app/leader/term.ts";
 import { serverComposition } from "#app/server/composition.ts";
+import { leaderComponents } from "./leader.ts";
 import { serverComponents } from "./server.ts";
 import { workerComponents } from "./worker.ts";
 

@@ -20,7 +20,7 @@ export const node: NodeComposition = {
 
 export const subprocesses: SubprocessLoaders = {
   async kubelet() {
-    const { kubeletMethods } = await import("#app/subprocesses/kubelet/index.ts");
+    const { kubeletMethods } = await import("#app/subprocesses/kubelet/methods.ts");
     const { kubelet } = await import("./kubelet.ts");
     return (runner) => kubeletMethods(runner, kubelet);
   },

@@ -1,6 +1,6 @@
 /** All controllers in a cluster: the core controllers plus those that features add. */
 import { coreControllers, createControllerSet } from "#control/controllers/index.ts";
-import { type BackupOptions, backupControllers } from "#features/backup/controllers/index.ts";
+import { backupControllers, type BackupOptions } from "#features/backup/controllers/index.ts";
 import { followProxyPorts, ingressControllers, type RoutingOptions } from "#features/ingress/controllers/index.ts";
 
 export type FeatureControllerOptions = BackupOptions & RoutingOptions;

@@ -5,7 +5,7 @@ import { nodeIdentity } from "#app/common/node.ts";
 import { subprocesses } from "#app/common/subprocesses.ts";
 import { defineHostComponent, started, whileRunning } from "#app/components/component.ts";
 import { certificates } from "#app/server/certificates/certificates.ts";
-import { type HostExtensions, hostExtensions } from "#app/server/composition.ts";
+import { hostExtensions, type HostExtensions } from "#app/server/composition.ts";
 import { store } from "#app/server/store/store.ts";
 import { createBackupEngine } from "#features/backup/app/engine.ts";
 import { backupMetrics } from "#features/backup/app/metrics.ts";

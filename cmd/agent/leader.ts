@@ -1,7 +1,4 @@
 /** The components that run on a server only while it is the elected leader. */
-import { alerts } from "#features/alerts/app/leader.ts";
-import { nodeAutoscaler } from "#features/autoscaler/app/node-autoscaler.ts";
-import { restoredBackup } from "#features/backup/app/restored-backup.ts";
 import type { ComponentList } from "#app/components/component.ts";
 import { apiServiceAvailability } from "#app/leader/api-services.ts";
 import { controllers } from "#app/leader/controllers.ts";
@@ -12,6 +9,9 @@ import { deletedWorkers, raftMembership, restoredNodes } from "#app/leader/membe
 import { scheduledSnapshots, snapshotWarnings } from "#app/leader/scheduled-snapshots.ts";
 import { scheduler } from "#app/leader/scheduler.ts";
 import { upgradeRollout } from "#app/leader/upgrade-rollout.ts";
+import { alerts } from "#features/alerts/app/leader.ts";
+import { nodeAutoscaler } from "#features/autoscaler/app/node-autoscaler.ts";
+import { restoredBackup } from "#features/backup/app/restored-backup.ts";
 
 export const leaderComponents: ComponentList = [
   restoredNodes,

@@ -4,6 +4,7 @@ import { planComponentConditions } from "#api/kubun/node-health.ts";
 import { type ComponentProblemCode, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
 import type { ProblemDefinition } from "#api/problems/definition.ts";
 import type { Problem } from "#api/problems/index.ts";
+import { onlyWhatIsUsed } from "#scripts/dashboard.ts";
 import { ownDefinitions } from "./api-server.ts";
 import { type ClusterState, problemCatalog, type ProblemCode, problemDefinitions, problemSources } from "./problems.ts";
 
@@ -719,8 +720,7 @@ test("the browser bundle is small", async () => {
     entrypoints: [`${import.meta.dir}/problems.ts`],
     target: "browser",
     minify: true,
-    // The real bundles use crc32.browser.ts instead.
-    external: ["node:zlib"],
+    plugins: [onlyWhatIsUsed],
   });
   expect(outputs[0]!.size).toBeLessThan(110_000);
 });

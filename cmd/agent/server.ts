@@ -2,9 +2,6 @@
  * The components of a server, in start order. A server is a node that runs the API server and, unless it uses an
  * external etcd, a replica of the store.
  */
-import { leaderlessAlerts, receiverWatch } from "#features/alerts/app/server.ts";
-import { ingressProcess } from "#features/ingress/app/process.ts";
-import { imageRegistry } from "#features/registry/app/index.ts";
 import { addressWatch } from "#app/common/address-watch.ts";
 import { cloneCheck } from "#app/common/clone-check.ts";
 import { conntrack } from "#app/common/conntrack.ts";
@@ -33,6 +30,7 @@ import { auditLog } from "#app/server/api/audit.ts";
 import { certificateRenewal } from "#app/server/certificates/certificate-renewal.ts";
 import { certificates, firstAddresses } from "#app/server/certificates/certificates.ts";
 import { credentialRotation } from "#app/server/certificates/credential-rotation.ts";
+import type { ServerComposition } from "#app/server/composition.ts";
 import { nodeRecords, registration } from "#app/server/membership/node-records.ts";
 import { serverPodNetwork } from "#app/server/membership/pod-cidr.ts";
 import { earlyPodNetwork } from "#app/server/membership/pod-network.ts";
@@ -52,8 +50,10 @@ import { quorum } from "#app/server/store/quorum.ts";
 import { store } from "#app/server/store/store.ts";
 import { credentialRegistry } from "#app/server/users/credential-registry.ts";
 import { revocations } from "#app/server/users/revocations.ts";
-import type { ServerComposition } from "#app/server/composition.ts";
+import { leaderlessAlerts, receiverWatch } from "#features/alerts/app/server.ts";
 import { routingOptions } from "#features/ingress/app/controller-options.ts";
+import { ingressProcess } from "#features/ingress/app/process.ts";
+import { imageRegistry } from "#features/registry/app/index.ts";
 import { additions } from "./api-server.ts";
 import { controllerSet } from "./controllers.ts";
 import { featureExtensions } from "./host-extensions.ts";

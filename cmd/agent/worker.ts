@@ -2,7 +2,6 @@
  * The components of a worker, in start order. A worker is a node without an API server. Its API port forwards
  * connections to a healthy server, so local clients always use the same address.
  */
-import { ingressProcess } from "#features/ingress/app/process.ts";
 import { addressWatch } from "#app/common/address-watch.ts";
 import { cloneCheck } from "#app/common/clone-check.ts";
 import { conntrack } from "#app/common/conntrack.ts";
@@ -27,6 +26,7 @@ import { certificateRenewal, certificates } from "#app/worker/certificates.ts";
 import { workerPodNetwork } from "#app/worker/pod-network.ts";
 import { serverList } from "#app/worker/server-list.ts";
 import { serverProbe } from "#app/worker/server-probe.ts";
+import { ingressProcess } from "#features/ingress/app/process.ts";
 
 export const workerComponents: ComponentList = [
   conntrack,

@@ -1,13 +1,13 @@
 /** The pages, views and problems that features add to the dashboard. */
+import { problemCatalog } from "#cmd/agent/problems.ts";
+import type { DashboardComposition } from "#dashboard/browser/state/composition.ts";
 import { alertPages } from "#features/alerts/ui/index.ts";
 import { applicationPages } from "#features/applications/ui/index.ts";
 import { backupPages } from "#features/backup/ui/index.ts";
 import { ingressPages } from "#features/ingress/ui/index.ts";
+import { ingressViews } from "#features/ingress/ui/views.ts";
 import { userPages } from "#features/users/ui/index.ts";
 import { volumePages } from "#features/volumes/ui/index.ts";
-import type { DashboardComposition } from "#dashboard/browser/state/composition.ts";
-import { problemCatalog } from "#cmd/agent/problems.ts";
-import { ingressViews } from "#features/ingress/ui/views.ts";
 
 export const composition: DashboardComposition = {
   pages: [...applicationPages, ...ingressPages, ...volumePages, ...backupPages, ...alertPages, ...userPages],

@@ -1,4 +1,8 @@
 /** The Korean texts. The dashboard downloads them only when a user chooses Korean. */
+import type { ProblemText } from "#api/problems/index.ts";
+import type { ProblemCode } from "#cmd/agent/problems.ts";
+import type { Texts } from "#dashboard/languages/index.ts";
+import { componentProblemsKorean, coreKorean } from "#dashboard/languages/ko.ts";
 import { alertProblemsKorean } from "#features/alerts/problems/ko.ts";
 import { alertKorean } from "#features/alerts/ui/ko.ts";
 import { applicationKorean } from "#features/applications/ui/ko.ts";
@@ -12,10 +16,6 @@ import { ingressKorean } from "#features/ingress/ui/ko.ts";
 import { userKorean } from "#features/users/ui/ko.ts";
 import { volumeProblemsKorean } from "#features/volumes/problems/ko.ts";
 import { volumeKorean } from "#features/volumes/ui/ko.ts";
-import { coreKorean, componentProblemsKorean } from "#dashboard/languages/ko.ts";
-import type { Texts } from "#dashboard/languages/index.ts";
-import type { ProblemCode } from "#cmd/agent/problems.ts";
-import type { ProblemText } from "#api/problems/index.ts";
 
 export const korean: Texts = {
   ...alertKorean,

@@ -1,16 +1,16 @@
 /** Entry point of the dashboard bundle. */
 import { render } from "preact";
-import { translations } from "./translations.ts";
-import { composition } from "./composition.ts";
 import { nodeHost } from "#dashboard/browser/node-host.ts";
 import { SignIn } from "#dashboard/browser/pages/sign-in.tsx";
 import { Account } from "#dashboard/browser/shell/account.tsx";
 import { Shell } from "#dashboard/browser/shell/shell.tsx";
+import { setComposition } from "#dashboard/browser/state/composition.ts";
 import { setHost } from "#dashboard/browser/state/host.ts";
 import { startNavigation } from "#dashboard/browser/state/navigation.ts";
 import { language, startLanguage } from "#dashboard/browser/state/preferences.ts";
 import { session, startSession } from "#dashboard/browser/state/session.ts";
-import { setComposition } from "#dashboard/browser/state/composition.ts";
+import { translations } from "./translations.ts";
+import { composition } from "./composition.ts";
 
 function App() {
   const current = session.value;

@@ -1,4 +1,6 @@
 /** The dashboard texts of the core and of all features. */
+import { coreEnglish } from "#dashboard/languages/en.ts";
+import type { Translations } from "#dashboard/languages/index.ts";
 import { alertEnglish } from "#features/alerts/ui/en.ts";
 import { applicationEnglish } from "#features/applications/ui/en.ts";
 import { backupEnglish } from "#features/backup/ui/en.ts";
@@ -6,8 +8,6 @@ import { composeEnglish } from "#features/compose/ui/en.ts";
 import { ingressEnglish } from "#features/ingress/ui/en.ts";
 import { userEnglish } from "#features/users/ui/en.ts";
 import { volumeEnglish } from "#features/volumes/ui/en.ts";
-import { coreEnglish } from "#dashboard/languages/en.ts";
-import type { Translations } from "#dashboard/languages/index.ts";
 
 export const translations: Translations = {
   en: {

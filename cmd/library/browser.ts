@@ -1,9 +1,9 @@
 /** Package entry point for browser pages and web workers. */
 import { startClusterOn } from "#lab/library/cluster.ts";
 import type { Platform } from "#lab/library/platform.ts";
-import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
 import { createTokenKeys } from "#lab/library/platforms/token-keys.ts";
 import { webParts } from "#lab/library/platforms/web-parts.ts";
+import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
 import { simulation } from "./composition.ts";
 
 export * from "#lab/library/public.ts";

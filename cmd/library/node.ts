@@ -1,7 +1,7 @@
 /** Package entry point for Node.js, Bun and Deno. */
 import { startClusterOn } from "#lab/library/cluster.ts";
-import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
 import { nodePlatform } from "#lab/library/platforms/node-platform.ts";
+import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
 import { simulation } from "./composition.ts";
 
 export * from "#lab/library/public.ts";

@@ -1,5 +1,7 @@
 /** Entry point of the dashboard iframe, which isolates the dashboard's styles and shortcuts from the page. */
 import { render } from "preact";
+import { composition } from "#cmd/dashboard/composition.ts";
+import { translations } from "#cmd/dashboard/translations.ts";
 import {
   followPreferences,
   language,
@@ -8,10 +10,8 @@ import {
   startLanguage,
   startNavigation,
 } from "#dashboard/browser/index.ts";
-import { simulatedHost } from "#playground/browser/simulated-host.tsx";
-import { translations } from "#cmd/dashboard/translations.ts";
-import { composition } from "#cmd/dashboard/composition.ts";
 import { setComposition } from "#dashboard/browser/state/composition.ts";
+import { simulatedHost } from "#playground/browser/simulated-host.tsx";
 
 const { port1, port2 } = new MessageChannel();
 parent.postMessage("api", { targetOrigin: "/", transfer: [port2] });

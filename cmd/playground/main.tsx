@@ -1,13 +1,13 @@
 /** Entry point of the playground page. */
 import { signal } from "@preact/signals";
 import { render } from "preact";
+import { translations } from "#cmd/dashboard/translations.ts";
 import { startLanguage, tell } from "#dashboard/browser/index.ts";
-import { type Scenario, scenarioOf } from "#playground/scenario.ts";
 import { lastLesson } from "#playground/browser/progress.ts";
 import { App } from "#playground/browser/views/app.tsx";
 import { Visit } from "#playground/browser/visit.ts";
 import { words } from "#playground/browser/words.ts";
-import { translations } from "#cmd/dashboard/translations.ts";
+import { type Scenario, scenarioOf } from "#playground/scenario.ts";
 
 const root = document.getElementById("app")!;
 /** The build writes the URLs of the other entry points into the page. */

@@ -1,13 +1,13 @@
 /** Generates the reference pages from the declarations in the source code, so that they cannot drift apart. */
 import type { Command, Option } from "commander";
 import type { ProblemDefinition } from "#api/problems/index.ts";
-import { flagGroups, type NodeFlag } from "#app/config/index.ts";
-import { createProgram } from "#cmd/agent/commands.ts";
+import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import { flagGroupTitles } from "#cli/program/node-flags.ts";
 import { processIo } from "#cli/system/process-io.ts";
 import { ownDefinitions } from "#cmd/agent/api-server.ts";
-import { nginxPrefix, routeAnnotations } from "#features/ingress/api/routing/index.ts";
+import { createProgram } from "#cmd/agent/commands.ts";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
+import { nginxPrefix, routeAnnotations } from "#features/ingress/api/routing/index.ts";
 
 /** The name in the `<!-- written by … -->` marker of each generated section. */
 export const writer = "scripts/reference.ts";

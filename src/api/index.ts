@@ -1,3 +1,4 @@
+export { backendsOf } from "./kinds/networking/v1/ingress-backends.ts";
 export type { GroupVersionResource, KubeList, KubeObject, WatchEventType } from "./meta/object.ts";
 export { kubernetesRelease, kubernetesTag } from "./release.ts";
 export { groupVersion } from "./meta/object.ts";
@@ -110,6 +111,11 @@ export {
   type OpenApiV3,
 } from "./openapi/index.ts";
 export { familiesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
-export { isPlaceholder, placeholderVersion, placeholderWarnings } from "./kinds/apiextensions/v1/placeholder.ts";
+export {
+  isPlaceholder,
+  placeholderAnnotation,
+  placeholderVersion,
+  placeholderWarnings,
+} from "./kinds/apiextensions/v1/placeholder.ts";
 export { tokenKeyIdOf } from "./meta/token-key-id.ts";
 export { warningsIn } from "./meta/warnings.ts";

@@ -1,5 +1,8 @@
+export { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "./admission/plugin.ts";
 export { type AuditSettings, openAuditLog } from "./audit/open.ts";
 export { policyKind as auditPolicyKind } from "./audit/policy.ts";
+export type { NodeReferences } from "./authz/node-references.ts";
+export { anonymous, type Handler, type MountedApi, type RequestContext } from "./context.ts";
 export { createKubeletConnector, type KubeletConnectorOptions } from "./outbound/kubelet-connector.ts";
 export { createWorkerThread } from "./offload/worker-thread.ts";
 export { listen, type Listener, type ListenOptions } from "./listener/listen.ts";
@@ -29,7 +32,7 @@ export type { JwtIssuer } from "./authn/jwt/issuer.ts";
 export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";
 export { requestInfo } from "./request-info.ts";
-export { kubeletKeysClaim, registryPrefix } from "./registry/keys.ts";
+export { kubeletKeysClaim, registryPrefix, resourceName } from "./registry/keys.ts";
 export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
 export type { Additions } from "./additions.ts";

@@ -16,6 +16,7 @@ import {
   validateForCreate,
   validateForStatusUpdate,
 } from "#api/index.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { ClaimCache } from "#control/scheduler/devices/claim-cache.ts";
 import { plan } from "#control/scheduler/plain/plan.ts";
 import type { Listers } from "#control/scheduler/plugins/plugin.ts";
@@ -23,7 +24,6 @@ import { covers } from "#control/scheduler/preemption/preemption.ts";
 import { noDevices, noStorage, testNode, testPod, testState } from "#control/scheduler/test-objects.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { gatewayController, type GatewayFacts, planRouting, RouteTable } from "#features/ingress/api/routing/index.ts";
-import { problemCatalog } from "#cmd/agent/problems.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
 import { podFactsOf } from "#node/policy/pod-facts.ts";

@@ -1,8 +1,8 @@
 /** Static checks for the code blocks in the documentation. test/e2e/docs.test.ts runs the commands. */
 import { describe, expect, test } from "bun:test";
 import type { Command } from "commander";
-import { createProgram } from "#cmd/agent/commands.ts";
 import { processIo } from "#cli/system/process-io.ts";
+import { createProgram } from "#cmd/agent/commands.ts";
 import { readBlocks, replaceBlocks } from "#scripts/docs/blocks.ts";
 import { programsOf, readScript, readTranscript } from "#scripts/docs/shell.ts";
 import { hasCommands, invocationsOf, pages, stepsOf } from "./pages.ts";

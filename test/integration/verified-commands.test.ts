@@ -1,9 +1,9 @@
 /** Commands check the cluster first, and exit with 0 only after they have seen the result. The API is scripted. */
 import { describe, expect, test } from "bun:test";
 import { newLocalVolume } from "#api/index.ts";
-import { createProgram } from "#cmd/agent/commands.ts";
 import { runProgram } from "#cli/program/root.ts";
 import { bufferIo } from "#cli/terminal/test-io.ts";
+import { createProgram } from "#cmd/agent/commands.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { statusResponse } from "../support/status-response.ts";
 

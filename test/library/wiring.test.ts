@@ -1,8 +1,8 @@
 /** The simulation runs the component lists of `src/app` (decision 0172). */
 import { expect, test } from "bun:test";
 import { resolveConfig } from "#app/config/config.ts";
-import { defaultConfig } from "#lab/library/machine/config.ts";
 import { type LogRecord, startCluster } from "#cmd/library/node.ts";
+import { defaultConfig } from "#lab/library/machine/config.ts";
 
 test("simulated machines have the default settings of agent up", () => {
   const real: Readonly<Record<string, unknown>> = { ...resolveConfig({ dataDir: defaultConfig.dataDirectory }) };

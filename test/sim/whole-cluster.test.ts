@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import { simulation } from "#cmd/library/composition.ts";
 import { simulateCluster } from "#lab/cluster-sim/index.ts";
 import { nodePlatform } from "#lab/library/io.ts";
-import { simulation } from "#cmd/library/composition.ts";
 
 test("a whole cluster survives its faults, and one seed gives one trace", async () => {
   const run = async () => {

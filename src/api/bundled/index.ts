@@ -7,6 +7,17 @@ import { serviceTrafficDefinition } from "./service-traffic.ts";
 import { volumeMoveDefinition } from "./volume-move.ts";
 
 export * from "./image-report.ts";
+export {
+  conditions,
+  count,
+  defineOwnKind,
+  described,
+  immutable,
+  listOf,
+  object,
+  readyColumn,
+  text,
+} from "./own-kind.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
 export {

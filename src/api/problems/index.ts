@@ -6,7 +6,28 @@ export {
   type ComponentProblemCode,
   componentProblemDefinitions,
 } from "./component-definitions.ts";
-export type { ProblemDefinition, ProblemText } from "./definition.ts";
-export type { Problem, ProblemObject, Rule } from "./problem.ts";
-export { coreSources, type CoreState, type LocalState, type ProblemSource, type StoreMember } from "./state.ts";
+export { nodeDown, type ProblemDefinition, type ProblemText } from "./definition.ts";
+export {
+  commandFor,
+  described,
+  identityOf,
+  lastSeen,
+  objectOf,
+  type Problem,
+  type ProblemObject,
+  type ProblemReport,
+  type Rule,
+  type RuleContext,
+  subjectOf,
+} from "./problem.ts";
+export {
+  coreSources,
+  type CoreState,
+  listSource,
+  type LocalState,
+  namespacedSource,
+  type ProblemSource,
+  type SourcesOf,
+  type StoreMember,
+} from "./state.ts";
 export { LastingFailure } from "./lasting-failure.ts";

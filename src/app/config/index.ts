@@ -1,3 +1,10 @@
-/** The flag list for the CLI. Keep its imports light, because every command loads it. */
-export { flagGroups } from "./flags/flags.ts";
-export type { NodeFlag } from "./flags/node-flag.ts";
+/** A node's configuration, and what follows from it. */
+export { agentCommand } from "./agent-command.ts";
+export { ConfigError } from "./config-error.ts";
+export { containerdSocket, type DataPaths, dataPaths } from "./data-directory/paths.ts";
+export { hasBuiltInNetwork, hasDns, hasIngress, hasRealPods } from "./features.ts";
+export { peerAddress } from "./flags/read-flag.ts";
+export { type Addresses, bindAddress, clusterFamilies, localAddress, proxyBindAddress } from "./network/addresses.ts";
+export { portUser } from "./network/cluster-ports.ts";
+export type { NodeConfig } from "./node-config.ts";
+export { architecture } from "./version.ts";

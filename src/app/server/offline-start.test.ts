@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import { server } from "#cmd/agent/server.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { FaultyDisk } from "#store/member/index.ts";
-import { server } from "#cmd/agent/server.ts";
 import { kubeletClock, kubeletProcess } from "../common/kubelet.ts";
 import { endNode, nodeIdentity, onStartedOffline } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.ts";

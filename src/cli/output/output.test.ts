@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { problemCatalog } from "#cmd/agent/problems.ts";
 import { dryRunNote, formatData, formatList, nameOf } from "./format.ts";
 import { LinePrefixer } from "./lines.ts";
 import { formatTable, TablePrinter } from "./table.ts";

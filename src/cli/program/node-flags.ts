@@ -1,6 +1,6 @@
 /** The flags of commands that start a node. They are declared and typed in `src/app/config/flags/flags.ts`. */
 import { Option } from "commander";
-import { flagGroups, type NodeFlag } from "#app/config/index.ts";
+import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import type { NodeSettings } from "#app/index.ts";
 import { oneOf } from "./command.ts";
 import { defineFlags } from "./syntax.ts";

@@ -9,6 +9,7 @@ import { createLocalClient } from "#api/client/io.ts";
 import { resources } from "#api/index.ts";
 import { administrator, controllerUser, systemUser } from "#api/kubun/index.ts";
 import { type ApiServer, createApiServer, type Limits, type UserInfo } from "#apiserver/index.ts";
+import type { ControlPlaneComposition } from "#app/index.ts";
 import type { Controllers } from "#control/controllers/index.ts";
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
 import { type HollowNodes, type HollowOptions, startHollowNodes } from "#lab/hollow/index.ts";
@@ -22,7 +23,6 @@ import {
   peerCertificate,
   startConsensusThread,
 } from "#store/member/index.ts";
-import type { ControlPlaneComposition } from "#app/index.ts";
 import { CallCounter } from "./calls.ts";
 
 export interface ControlPlaneOptions {

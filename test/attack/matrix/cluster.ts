@@ -2,8 +2,8 @@
 import { createClient } from "#api/client/index.ts";
 import { snapshotDefinitions } from "#api/index.ts";
 import { ownDefinitions } from "#cmd/agent/api-server.ts";
-import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
+import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts";
 import { checkRoutes } from "#features/health/node/index.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";

@@ -4,10 +4,10 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { manifestsOf } from "#api/application/index.ts";
-import { loadTexts, type Texts } from "#dashboard/languages/index.ts";
-import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#cmd/library/node.ts";
-import { cachedTool } from "#scripts/tools.ts";
 import { translations } from "#cmd/dashboard/translations.ts";
+import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#cmd/library/node.ts";
+import { loadTexts, type Texts } from "#dashboard/languages/index.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";

@@ -1,11 +1,11 @@
 /** An API server with an in-memory store, for tests that act as clients. */
 import { generateKeyPairSync } from "node:crypto";
 import { resources } from "#api/index.ts";
+import { type ApiServer, type ApiServerOptions, createApiServer, type UserInfo } from "#apiserver/index.ts";
 import { additions } from "#cmd/agent/api-server.ts";
 import type { Clock, World } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
-import { createApiServer, type ApiServer, type ApiServerOptions, type UserInfo } from "#apiserver/index.ts";
 
 export const admin: UserInfo = { username: "kubernetes-admin", groups: ["system:masters"] };
 

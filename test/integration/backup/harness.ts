@@ -14,6 +14,8 @@ import {
   type PathInspection,
 } from "#api/index.ts";
 import type { Problem } from "#api/problems/index.ts";
+import { controllerSet } from "#cmd/agent/controllers.ts";
+import { type ClusterState, problemCatalog, problemSources } from "#cmd/agent/problems.ts";
 import {
   type Backup,
   backups,
@@ -24,18 +26,16 @@ import {
   type HostPathJob,
   type HostPathOutcome,
   type PathQuery,
-  targetOnNode,
   type RepositoryGrant,
   type Restore,
   type RestoreJob,
   restores,
   type SaveJob,
+  targetOnNode,
   type VolumeToSave,
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import type { Repository } from "#features/backup/restic/index.ts";
-import { controllerSet } from "#cmd/agent/controllers.ts";
-import { type ClusterState, problemCatalog, problemSources } from "#cmd/agent/problems.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";

@@ -1,11 +1,11 @@
 /** Runs `agent bench` at small sizes. Each benchmark must finish, report plausible figures, and pass its checks. */
 import { join } from "node:path";
 import { expect, test } from "bun:test";
-import { createSystemWorld } from "#lib/base/io.ts";
-import { runApi, runMillion, runReconcile, runScheduler, workloads } from "#lab/bench/index.ts";
-import { testFolder } from "../../support/test-folder.ts";
-import { type Report, reportApi, reportMillion } from "#lab/bench/report.ts";
 import { loadControlPlane } from "#cmd/agent/composition.ts";
+import { runApi, runMillion, runReconcile, runScheduler, workloads } from "#lab/bench/index.ts";
+import { type Report, reportApi, reportMillion } from "#lab/bench/report.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { testFolder } from "../../support/test-folder.ts";
 
 function expectWords(report: Report, ofVerdict: string): void {
   expect(JSON.stringify(report)).not.toMatch(/undefined|NaN|null|P\d\d/);

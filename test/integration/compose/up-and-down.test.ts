@@ -1,13 +1,13 @@
 /** What `up` and `down` delete, keep and refuse, on a simulated node. Each test has its own namespace. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
+import { type Cluster, startCluster } from "#cmd/library/node.ts";
 import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
 import { composeLabels, down, type ProjectHandle, stop, surveyCluster, up } from "#features/compose/api/index.ts";
 import type { DownOptions } from "#features/compose/api/run/down.ts";
 import { deleteObject, listObjects } from "#features/compose/api/run/objects.ts";
 import type { UpOptions } from "#features/compose/api/run/up.ts";
 import { convert } from "#features/compose/api/test-project.ts";
-import { type Cluster, startCluster } from "#cmd/library/node.ts";
 import { newPod } from "../controllers/cluster.ts";
 import { claimOf, failure } from "../controllers/storage-objects.ts";
 

@@ -3,12 +3,12 @@
  * simulate the nodes and kubelets.
  */
 import {
+  type Client,
   createClient,
   createInformerSet,
-  resourceReferences,
-  type Client,
   type Informer,
   type InformerSet,
+  resourceReferences,
   type Transport,
 } from "#api/client/index.ts";
 import { formatTime, type KubeObject, setCondition } from "#api/index.ts";
@@ -16,9 +16,9 @@ import { controllerUser as userOfController } from "#api/kubun/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import type { ControllerOptions, Controllers } from "#control/controllers/index.ts";
-import { startScheduler, type Scheduler } from "#control/scheduler/index.ts";
 import { controllerSet, type FeatureControllerOptions } from "#cmd/agent/controllers.ts";
+import type { ControllerOptions, Controllers } from "#control/controllers/index.ts";
+import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { testAuthority } from "../../support/test-authority.ts";

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, findCondition, localVolumeDriver, snapshotDefinitions, snapshotResources } from "#api/index.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { type NodePool, nodePools } from "#features/autoscaler/api/index.ts";
 import { NodeAutoscaler, type Provider } from "#features/autoscaler/controllers/index.ts";
-import { problemCatalog } from "#cmd/agent/problems.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newDeployment, newNode, playKubelet, startCluster, type TestCluster } from "./cluster.ts";

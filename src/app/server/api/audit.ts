@@ -1,8 +1,8 @@
 /** Opens a server's audit log according to its flags. */
 import { loadKubeconfig } from "#api/client/io.ts";
 import { type AuditSettings, openAuditLog } from "#apiserver/index.ts";
-import type { World } from "#lib/base/index.ts";
 import type { ControllerSet } from "#control/controllers/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { defineHostComponent, started } from "../../components/component.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";

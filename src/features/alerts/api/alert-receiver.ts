@@ -1,6 +1,6 @@
 /** AlertReceiver: a webhook that is notified when a cluster problem starts or is resolved. */
-import { conditions, defineOwnKind, described, listOf, object, readyColumn, text } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { conditions, defineOwnKind, described, listOf, object, readyColumn, text } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 
 const alertFormats = ["ntfy", "slack", "alertmanager"] as const;

@@ -1,9 +1,8 @@
 /** The leader component that sends the cluster's problems to alert receivers. */
-import { nodeIdentity } from "#app/common/node.ts";
-import { defineHostComponent, started } from "#app/components/component.ts";
-import { leaderKey } from "#app/leader/term.ts";
-import { apiServer } from "#app/server/api/api-server.ts";
-import { hostExtensions } from "#app/server/composition.ts";
+import { nodeIdentity } from "#app/common/index.ts";
+import { defineHostComponent, started } from "#app/components/index.ts";
+import { leaderKey } from "#app/leader/index.ts";
+import { apiServer, hostExtensions } from "#app/server/index.ts";
 import { alertUser, firstReceiver, hasAlerts, post, receiverWatch } from "./server.ts";
 
 export const alerts = defineHostComponent({

@@ -5,15 +5,13 @@
 import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
 import { createInformer, type Informer } from "#api/client/index.ts";
-import { nodeIdentity } from "#app/common/node.ts";
-import { defineComponent, defineHostComponent, started } from "#app/components/component.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
-import { apiServer } from "#app/server/api/api-server.ts";
-import { systemUser } from "#app/server/api/identities.ts";
+import { nodeIdentity } from "#app/common/index.ts";
+import { defineComponent, defineHostComponent, started } from "#app/components/index.ts";
+import type { NodeConfig } from "#app/config/index.ts";
+import { apiServer, hostExtensions, systemUser } from "#app/server/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { proxyOptionFor, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, opaque } from "#lib/base/schema/index.ts";
-import { hostExtensions } from "#app/server/composition.ts";
 import { type AlertReceiver, alertReceivers } from "../api/alert-receiver.ts";
 import type { Post, SentAlerts } from "../controllers/index.ts";
 

@@ -1,8 +1,6 @@
 import { ifFound, resourceReferences } from "#api/client/index.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { type AlertFormat, alertReceivers, alertSecretNamespace as namespace } from "../api/alert-receiver.ts";
 import { awaitTest } from "./await-test.ts";

@@ -1,8 +1,7 @@
 import type { Client } from "#api/client/index.ts";
 import { findCondition } from "#api/index.ts";
-import { awaitObject } from "#cli/changes/await-object.ts";
-import { UsageError } from "#cli/errors.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitObject } from "#cli/connection/index.ts";
+import { type Io, UsageError } from "#cli/index.ts";
 import { type AlertReceiver, alertReceivers } from "../api/alert-receiver.ts";
 
 const testMsMax = 60_000;

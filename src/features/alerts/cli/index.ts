@@ -1,5 +1,5 @@
 /** `agent alert`. Every run of `agent` loads this file, so it imports the code lazily. */
-import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
+import { type CommandEntry, defineCommand } from "#cli/index.ts";
 
 export const alertCommands: readonly CommandEntry[] = [
   defineCommand("alert", "send problems to ntfy, Slack or Alertmanager").subcommands([

@@ -1,6 +1,5 @@
-import { openSession } from "#cli/connection/session.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { alertReceivers } from "../api/alert-receiver.ts";
 import { awaitTest } from "./await-test.ts";
 

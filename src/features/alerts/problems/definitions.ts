@@ -1,6 +1,5 @@
 /** Declares the problems of alert receivers. `src/api/problems/README.md` explains how to add a problem. */
-import type { ProblemDefinition } from "#api/problems/definition.ts";
-import type { ProblemReport } from "#api/problems/problem.ts";
+import type { ProblemDefinition, ProblemReport } from "#api/problems/index.ts";
 
 export type AlertFinding = ProblemReport<keyof typeof alertProblemDefinitions>;
 

@@ -1,5 +1,5 @@
 /** The Korean texts of the problems of alert receivers. */
-import type { ProblemText } from "#api/problems/definition.ts";
+import type { ProblemText } from "#api/problems/index.ts";
 import type { alertProblemDefinitions } from "./definitions.ts";
 
 export const alertProblemsKorean: Readonly<Record<keyof typeof alertProblemDefinitions, ProblemText>> = {

@@ -1,6 +1,6 @@
 /** Rules for alert receiver problems. */
-import { findCondition } from "#api/meta/conditions.ts";
-import { objectOf } from "#api/problems/problem.ts";
+import { findCondition } from "#api/index.ts";
+import { objectOf } from "#api/problems/index.ts";
 import type { AlertFinding } from "./definitions.ts";
 import type { AlertState } from "./state.ts";
 

@@ -1,5 +1,5 @@
 /** The objects that alert receiver problems are derived from, and their API paths. */
-import { type CoreState, listSource, type SourcesOf } from "#api/problems/state.ts";
+import { type CoreState, listSource, type SourcesOf } from "#api/problems/index.ts";
 import type { AlertReceiver } from "../api/index.ts";
 
 export interface AlertState extends CoreState {

@@ -1,13 +1,19 @@
 /** The dashboard page that lists alert receivers, like `agent alert list`. */
 import { useMemo } from "preact/hooks";
 import { findCondition } from "#api/index.ts";
-import { Age, Button, Card, Command, ObjectLink, Page, Status } from "#dashboard/browser/components/basics.tsx";
-import { ask } from "#dashboard/browser/components/dialogs.tsx";
-import { type Column, Table } from "#dashboard/browser/components/table.tsx";
-import { request } from "#dashboard/browser/state/api.ts";
-import { useList } from "#dashboard/browser/state/lists.ts";
-import { isPast } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import {
+  Age,
+  ask,
+  Button,
+  Card,
+  type Column,
+  Command,
+  ObjectLink,
+  Page,
+  Status,
+  Table,
+} from "#dashboard/browser/components/index.ts";
+import { isPast, request, t, useList } from "#dashboard/browser/state/index.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
 import { alertSources } from "../problems/state.ts";
 

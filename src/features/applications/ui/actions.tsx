@@ -1,12 +1,9 @@
 /** The buttons of an application and of its services, and the progress of the operations that they start. */
 import { signal } from "@preact/signals";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import { Button, Notice } from "#dashboard/browser/components/basics.tsx";
-import { ask, attempt } from "#dashboard/browser/components/dialogs.tsx";
-import { askUndo } from "#dashboard/browser/object/rollback.ts";
-import type { Action } from "#dashboard/browser/object/view.ts";
-import { go, hrefOf, isPast } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import { ask, attempt, Button, Notice } from "#dashboard/browser/components/index.ts";
+import { type Action, askUndo } from "#dashboard/browser/object/index.ts";
+import { go, hrefOf, isPast, t } from "#dashboard/browser/state/index.ts";
 import { type Application, applicationKey, type Part } from "./model/applications.ts";
 import { type Operations, operationsOf } from "./operations.ts";
 

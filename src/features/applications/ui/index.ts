@@ -1,6 +1,5 @@
-import { lazy } from "#dashboard/browser/components/basics.tsx";
-import type { FeaturePage } from "#dashboard/browser/shell/feature-page.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import { type FeaturePage, lazy } from "#dashboard/browser/components/index.ts";
+import { t } from "#dashboard/browser/state/index.ts";
 
 export const applicationPages: readonly FeaturePage[] = [
   {

@@ -1,8 +1,15 @@
 /** The Applications page, with one card per application. */
-import { Button, Command, Empty, Filter, Loading, Page, Status } from "#dashboard/browser/components/basics.tsx";
-import { useFiltered } from "#dashboard/browser/components/object-tables.tsx";
-import { hrefOf, namespace } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import {
+  Button,
+  Command,
+  Empty,
+  Filter,
+  Loading,
+  Page,
+  Status,
+  useFiltered,
+} from "#dashboard/browser/components/index.ts";
+import { hrefOf, namespace, t } from "#dashboard/browser/state/index.ts";
 import { addressesOf } from "./model/addresses.ts";
 import { type Application, applicationKey, summaryOf } from "./model/applications.ts";
 import { AddressLink, Gaps, hrefOfApplication, originNames, State, stateName } from "./shared.tsx";

@@ -2,12 +2,9 @@
 import { objectPath } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import { change } from "#dashboard/browser/object/shared.tsx";
-import { request, requestJson } from "#dashboard/browser/state/api.ts";
-import { clock } from "#dashboard/browser/state/clock.ts";
-import { tell } from "#dashboard/browser/state/messages.ts";
-import { type Patch, restartPatch, specPatch } from "#dashboard/model/changes.ts";
-import { known } from "#dashboard/model/resources.ts";
+import { change } from "#dashboard/browser/object/index.ts";
+import { clock, request, requestJson, tell } from "#dashboard/browser/state/index.ts";
+import { known, type Patch, restartPatch, specPatch } from "#dashboard/model/index.ts";
 import { loadCompose } from "#features/compose/ui/load-engine.ts";
 import { type Application, belongsTo, type Part } from "./model/applications.ts";
 

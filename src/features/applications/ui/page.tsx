@@ -1,11 +1,9 @@
 /** The page of one application, at `applications/NAMESPACE/ORIGIN/NAME`. */
 import { useMemo } from "preact/hooks";
-import { Empty, lazy, Loading, Page } from "#dashboard/browser/components/basics.tsx";
-import { Icon } from "#dashboard/browser/components/icon.tsx";
-import { Logs } from "#dashboard/browser/object/logs.tsx";
-import { hrefOf, isPast } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
-import { type FeaturePageRef, isNamespace, type TabName } from "#dashboard/model/routes.ts";
+import { Empty, Icon, lazy, Loading, Page } from "#dashboard/browser/components/index.ts";
+import { Logs } from "#dashboard/browser/object/index.ts";
+import { hrefOf, isPast, t } from "#dashboard/browser/state/index.ts";
+import { type FeaturePageRef, isNamespace, type TabName } from "#dashboard/model/index.ts";
 import { ApplicationActions, Progress } from "./actions.tsx";
 import { type ApplicationId, applicationKey, origins, summaryOf } from "./model/applications.ts";
 import { Gaps, hrefOfApplication, originNames, State } from "./shared.tsx";

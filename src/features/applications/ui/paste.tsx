@@ -1,5 +1,5 @@
-import { Page } from "#dashboard/browser/components/basics.tsx";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import { Page } from "#dashboard/browser/components/index.ts";
+import { t } from "#dashboard/browser/state/index.ts";
 import { NewProject } from "#features/compose/ui/editor.tsx";
 import { hrefOfApplication } from "./shared.tsx";
 

@@ -1,9 +1,7 @@
 /** What the list of applications and the page of one application have in common. */
-import { Failure, Notice, Status } from "#dashboard/browser/components/basics.tsx";
-import { Icon } from "#dashboard/browser/components/icon.tsx";
-import { hrefOf } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
-import type { TabName } from "#dashboard/model/routes.ts";
+import { Failure, Icon, Notice, Status } from "#dashboard/browser/components/index.ts";
+import { hrefOf, t } from "#dashboard/browser/state/index.ts";
+import type { TabName } from "#dashboard/model/index.ts";
 import type { Address } from "./model/addresses.ts";
 import type { ApplicationId, Summary } from "./model/applications.ts";
 import type { Applications } from "./state.ts";

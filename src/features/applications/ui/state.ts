@@ -1,15 +1,20 @@
 /** Reads the objects of applications with the user's permissions, and records which lists were refused. */
 import { useMemo } from "preact/hooks";
 import { isReason, type KubeList, type KubeObject } from "#api/index.ts";
-import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { requestJson, withQuery } from "#dashboard/browser/state/api.ts";
-import { type Loaded, pathOf, useList, useLoaded, useObjects } from "#dashboard/browser/state/lists.ts";
-import { at } from "#dashboard/browser/state/navigation.ts";
-import { isRefusal, type ListState } from "#dashboard/model/live-list.ts";
-import { known, type Resource } from "#dashboard/model/resources.ts";
-import type { Workload } from "#dashboard/model/summaries.ts";
-import type { Backup, BackupRule } from "#features/backup/api/index.ts";
 import { coreSources } from "#api/problems/index.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import {
+  at,
+  type Loaded,
+  pathOf,
+  requestJson,
+  useList,
+  useLoaded,
+  useObjects,
+  withQuery,
+} from "#dashboard/browser/state/index.ts";
+import { isRefusal, known, type ListState, type Resource, type Workload } from "#dashboard/model/index.ts";
+import type { Backup, BackupRule } from "#features/backup/api/index.ts";
 import { backupSources } from "#features/backup/problems/index.ts";
 import { type Application, applicationsOf } from "./model/applications.ts";
 import type { Infrastructure } from "./model/volumes.ts";

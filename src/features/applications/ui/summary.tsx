@@ -1,19 +1,30 @@
 /** The Summary tab of an application: problems, addresses, services, usage, volumes and the object tree. */
 import { objectPath } from "#api/client/index.ts";
 import type { Pod, Secret } from "#api/types/core.v1.ts";
-import { Age, Card, Facts, Loading, ObjectLink, Status } from "#dashboard/browser/components/basics.tsx";
-import { Icon, toneIcons } from "#dashboard/browser/components/icon.tsx";
-import { ProblemList } from "#dashboard/browser/components/problems.tsx";
-import { UsageCharts } from "#dashboard/browser/components/usage.tsx";
-import { requestJson, withQuery } from "#dashboard/browser/state/api.ts";
-import { useLoaded, useObjects } from "#dashboard/browser/state/lists.ts";
-import { subjectOf, useMeasurements } from "#dashboard/browser/state/measurements.ts";
-import { at } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
-import { useProblems } from "#dashboard/browser/state/problems.ts";
-import { known } from "#dashboard/model/resources.ts";
-import { imagesOf, templateOf } from "#dashboard/model/summaries.ts";
-import { requestsOf, sumOf } from "#dashboard/model/usage.ts";
+import {
+  Age,
+  Card,
+  Facts,
+  Icon,
+  Loading,
+  ObjectLink,
+  ProblemList,
+  Status,
+  toneIcons,
+} from "#dashboard/browser/components/index.ts";
+import { UsageCharts } from "#dashboard/browser/object/index.ts";
+import {
+  at,
+  requestJson,
+  subjectOf,
+  t,
+  useLoaded,
+  useMeasurements,
+  useObjects,
+  useProblems,
+  withQuery,
+} from "#dashboard/browser/state/index.ts";
+import { imagesOf, known, requestsOf, sumOf, templateOf } from "#dashboard/model/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { PartActions } from "./actions.tsx";
 import { addressesOf } from "./model/addresses.ts";

@@ -1,6 +1,6 @@
 /** The NodePool kind: machines that the cluster creates when pods do not fit, and deletes when they are idle. */
-import { conditions, count, defineOwnKind, object, readyColumn, text } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { conditions, count, defineOwnKind, object, readyColumn, text } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import type { Taint } from "#api/types/core.v1.ts";
 import type { Condition } from "#api/types/meta.v1.ts";

@@ -1,9 +1,8 @@
-import { podNetwork } from "#app/common/node.ts";
-import { defineHostComponent, stoppedBy } from "#app/components/component.ts";
-import { agentCommand } from "#app/config/agent-command.ts";
-import { leaderKey } from "#app/leader/term.ts";
-import { apiServer } from "#app/server/api/api-server.ts";
-import { systemUser } from "#app/server/api/identities.ts";
+import { podNetwork } from "#app/common/index.ts";
+import { defineHostComponent, stoppedBy } from "#app/components/index.ts";
+import { agentCommand } from "#app/config/index.ts";
+import { leaderKey } from "#app/leader/index.ts";
+import { apiServer, systemUser } from "#app/server/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { NodeAutoscaler } from "../controllers/index.ts";
 import { createProviders } from "../controllers/providers/index.ts";

@@ -1,10 +1,8 @@
 /** `agent plan --scale` shows what the node autoscaler would do now, without changing anything. */
 import { keyOf } from "#api/index.ts";
-import type { Session } from "#cli/connection/session.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { formatTable } from "#cli/output/table.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import type { Session } from "#cli/connection/index.ts";
+import { type Io, withProgress } from "#cli/index.ts";
+import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { type NodePool, nodePools } from "#features/autoscaler/api/index.ts";
 import { ClusterView, planScaling, type ScalingPlan } from "#features/autoscaler/controllers/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";

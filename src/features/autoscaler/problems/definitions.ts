@@ -1,6 +1,5 @@
 /** Defines the NodePool problems. `src/api/problems/README.md` explains how to add a problem. */
-import type { ProblemDefinition } from "#api/problems/definition.ts";
-import type { ProblemReport } from "#api/problems/problem.ts";
+import type { ProblemDefinition, ProblemReport } from "#api/problems/index.ts";
 
 export type AutoscalerFinding = ProblemReport<keyof typeof autoscalerProblemDefinitions>;
 

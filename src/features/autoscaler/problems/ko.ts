@@ -1,5 +1,5 @@
 /** The Korean texts of the problems of node pools. */
-import type { ProblemText } from "#api/problems/definition.ts";
+import type { ProblemText } from "#api/problems/index.ts";
 import type { autoscalerProblemDefinitions } from "./definitions.ts";
 
 export const autoscalerProblemsKorean: Readonly<Record<keyof typeof autoscalerProblemDefinitions, ProblemText>> = {

@@ -1,5 +1,5 @@
-import { findCondition } from "#api/meta/conditions.ts";
-import { described, type RuleContext } from "#api/problems/problem.ts";
+import { findCondition } from "#api/index.ts";
+import { described, type RuleContext } from "#api/problems/index.ts";
 import type { AutoscalerFinding } from "./definitions.ts";
 import type { AutoscalerState } from "./state.ts";
 

@@ -1,5 +1,5 @@
 /** The objects that the NodePool problem rules read, and their API paths. */
-import { type CoreState, listSource, type SourcesOf } from "#api/problems/state.ts";
+import { type CoreState, listSource, type SourcesOf } from "#api/problems/index.ts";
 import type { NodePool } from "../api/index.ts";
 
 export interface AutoscalerState extends CoreState {

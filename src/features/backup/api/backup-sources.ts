@@ -3,17 +3,19 @@
  * status`, `agent volume list` and the dashboard all use this list, so they cannot disagree.
  */
 import {
+  fnv1a32,
   hostMountsOf,
   hostPathId,
   hostPathOfVolume,
   isInDirectory,
+  isLocalVolume,
+  keyOf,
+  localNodeOf,
   normalizeHostPath,
   parseHostPathId,
   pathsOverlap,
-} from "#api/kinds/storage/host-paths.ts";
-import { isLocalVolume, localNodeOf, usesVolume } from "#api/kinds/storage/local-volumes.ts";
-import { fnv1a32 } from "#api/meta/hash.ts";
-import { keyOf } from "#api/meta/keys.ts";
+  usesVolume,
+} from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { endedBackups, excludeFromBackupLabel } from "./backups.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
@@ -71,7 +73,7 @@ export function newBackupRule(spec: BackupRule["spec"]): BackupRule {
   return { apiVersion: "kubun.dev/v1alpha1", kind: "BackupRule", metadata: { name }, spec };
 }
 
-export { shellWord } from "#api/kinds/storage/host-paths.ts";
+export { shellWord } from "#api/index.ts";
 
 export const claimOfVolume = ({ spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";

@@ -1,7 +1,5 @@
 /** Backup types and pure helpers shared by controllers, kubelets, the CLI and the dashboard (decision 0099). */
-import type { HostPathTarget } from "#api/kinds/storage/host-paths.ts";
-import { capturedVolumeName, localAnnotations } from "#api/kinds/storage/local-volumes.ts";
-import { parseTime } from "#api/meta/time.ts";
+import { capturedVolumeName, type HostPathTarget, localAnnotations, parseTime } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Repository, RepositoryAccess, Snapshot } from "../restic/index.ts";
 import type { Backup, RepositoryName, SavedVolume, SnapshotCopy } from "./kinds/backup.ts";

@@ -2,10 +2,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import { agentCommand } from "#app/config/agent-command.ts";
-import { diskReservesOf } from "#app/config/data-directory/disk-reserves.ts";
-import { architecture } from "#app/config/version.ts";
-import { ClusterSnapshots, type ClusterSnapshotsOptions } from "#app/server/snapshots/cluster-snapshots.ts";
+import { agentCommand, architecture } from "#app/config/index.ts";
+import { diskReservesOf } from "#app/config/io.ts";
+import { ClusterSnapshots, type ClusterSnapshotsOptions } from "#app/server/index.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import { findDiskShortage } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";

@@ -1,8 +1,8 @@
 /** Connects the kubelet's backup extension to restic and the data directory. */
 import { join } from "node:path";
-import { agentCommand } from "#app/config/agent-command.ts";
-import { diskReservesOf } from "#app/config/data-directory/disk-reserves.ts";
-import type { KubeletEnvironment } from "#app/subprocesses/kubelet/environment.ts";
+import { agentCommand } from "#app/config/index.ts";
+import { diskReservesOf } from "#app/config/io.ts";
+import type { KubeletEnvironment } from "#app/subprocesses/kubelet/index.ts";
 import { backupExtension } from "../node/index.ts";
 import { createRestic, listRepository, serveRepository } from "../restic/io.ts";
 import { readPendingHostPaths } from "./pending-restore.ts";

@@ -3,8 +3,8 @@
  * start.
  */
 import { readFileSync } from "node:fs";
-import { keyFile, readKeys } from "#app/config/data-directory/key-file.ts";
-import type { DataPaths } from "#app/config/data-directory/paths.ts";
+import type { DataPaths } from "#app/config/index.ts";
+import { keyFile, readKeys } from "#app/config/io.ts";
 import { formats } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson } from "#lib/base/schema/index.ts";

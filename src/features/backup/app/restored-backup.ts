@@ -1,9 +1,8 @@
 /** Completes `agent backup restore` on the first leader of the restored cluster. */
 import { existsSync } from "node:fs";
-import { defineHostComponent, type Health, started } from "#app/components/component.ts";
-import { leaderKey } from "#app/leader/term.ts";
-import { apiServer } from "#app/server/api/api-server.ts";
-import { administrator } from "#app/server/api/identities.ts";
+import { defineHostComponent, type Health, started } from "#app/components/index.ts";
+import { leaderKey } from "#app/leader/index.ts";
+import { administrator, apiServer } from "#app/server/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
 import { removeDurablySync } from "#lib/base/io.ts";
 import { adoptRestoredBackup } from "./adopt-restored-backup.ts";

@@ -1,8 +1,7 @@
 /** Backup lookup and output formatting shared by the `agent backup` commands. */
 import type { Client } from "#api/client/index.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { oneLine } from "#cli/output/text.ts";
+import { UsageError } from "#cli/index.ts";
+import { formatTable, oneLine } from "#cli/output/index.ts";
 import { shellWord } from "../api/backup-sources.ts";
 import { endedBackups } from "../api/backups.ts";
 import { type Backup, backups, type BackupSchedule, type SkippedSource } from "../api/kinds/backup.ts";

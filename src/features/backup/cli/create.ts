@@ -1,11 +1,7 @@
 import { ifAbsent } from "#api/client/index.ts";
-import { awaitObject } from "#cli/changes/await-object.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { oneLine } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitObject, openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
+import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { backupNameAt, hasBackupEnded } from "../api/backups.ts";
 import { backups } from "../api/kinds/backup.ts";

@@ -1,9 +1,6 @@
-import { awaitObject } from "#cli/changes/await-object.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { oneLine } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitObject, openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
 import { backups } from "../api/kinds/backup.ts";
 
 const syntax = defineCommand("delete <backup>", "delete a backup and its data")

@@ -1,6 +1,6 @@
 /** `agent backup` and `agent volume include|exclude`. Every `agent` invocation loads this file, so imports are lazy. */
-import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
 import type { NodeComposition } from "#app/index.ts";
+import { type CommandEntry, defineCommand } from "#cli/index.ts";
 
 export const backupCommands = (node: NodeComposition): readonly CommandEntry[] => [
   defineCommand("backup", "back up and restore the cluster with restic").subcommands([

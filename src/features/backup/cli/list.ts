@@ -1,9 +1,7 @@
 import { formatAge } from "#api/index.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import {
   compareBackups,

@@ -1,9 +1,14 @@
-import { nodeChoiceFlags } from "#cli/commands/cluster/other-nodes.ts";
-import { UsageError } from "#cli/errors.ts";
-import { nodeFlags, nodeSettingsOf } from "#cli/program/node-flags.ts";
-import { type CommandDefinition, defineCommand, kubeconfigFlags, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
 import type { NodeComposition } from "#app/index.ts";
+import { nodeChoiceFlags } from "#cli/commands/index.ts";
+import { nodeFlags, nodeSettingsOf } from "#cli/commands/node/index.ts";
+import {
+  type CommandDefinition,
+  defineCommand,
+  type Io,
+  kubeconfigFlags,
+  type OptionsOf,
+  UsageError,
+} from "#cli/index.ts";
 import { restoreClaim } from "./restore/claim.ts";
 import { type DisasterOptions, restoreCluster } from "./restore/cluster.ts";
 import { restoreNamespace } from "./restore/namespace.ts";

@@ -1,11 +1,8 @@
 import { ifFound } from "#api/client/index.ts";
 import { nextTime, parseSchedule } from "#api/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { suspendedByRestoreAnnotation } from "../api/backups.ts";
 import { backupSchedules } from "../api/kinds/backup.ts";
 import { formatSchedules } from "./backups.ts";

@@ -1,9 +1,7 @@
 /** Reads the backups in a repository without a cluster, for `--from`. */
 import { existsSync } from "node:fs";
 import { agentCommand } from "#app/index.ts";
-import { UsageError } from "#cli/errors.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import {
   clusterRepository,

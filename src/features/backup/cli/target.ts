@@ -6,12 +6,8 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
-import { checkNodeName } from "#cli/arguments/node-name.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { findDataDirectory, type LocalNodeOptions } from "#cli/connection/local-node.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { checkNodeName, findDataDirectory, type LocalNodeOptions } from "#cli/connection/index.ts";
+import { defineFlags, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
 import {
   backupLimitSecondsMax,
   backups,
@@ -19,8 +15,8 @@ import {
   backupSecretNamespace as namespace,
   type BackupTarget,
   endedBackups,
-  repositoryHostOf,
   otherNodes,
+  repositoryHostOf,
   targetOnNode,
 } from "#features/backup/api/index.ts";
 import { backends, variablesFor } from "#features/backup/restic/index.ts";

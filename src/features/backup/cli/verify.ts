@@ -1,10 +1,6 @@
-import { awaitObject } from "#cli/changes/await-object.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { oneLine } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitObject, openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
+import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { isVerificationPending } from "../api/backups.ts";
 import { backups } from "../api/kinds/backup.ts";
 import { findBackup } from "./backups.ts";

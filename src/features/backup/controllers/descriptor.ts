@@ -1,7 +1,7 @@
 /** The identity, permissions and helpers that the backup controllers share. */
 import type { Informer } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { eventPermission, type PolicyRule, type Watch, watchChanges } from "#control/controllers/controller.ts";
+import { eventPermission, type PolicyRule, type Watch, watchChanges } from "#control/controllers/public.ts";
 
 export const identity = "backup-controller";
 

@@ -4,9 +4,7 @@
 import { keyOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Clock, errorMessage, parseDuration, within } from "#lib/base/index.ts";
-import type { RuntimePod } from "#node/kubelet/pod/runtime-cache.ts";
-import { readText } from "#node/kubelet/probes/handlers.ts";
-import { findRunning } from "#node/kubelet/server/find-container.ts";
+import { findRunning, readText, type RuntimePod } from "#node/kubelet/public.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 
 export interface Hook {

@@ -6,9 +6,7 @@ import { dirname } from "node:path/posix";
 import { type Client, ifFound, isOffline, type ResourceReference } from "#api/client/index.ts";
 import { fnv1a32, type KubeObject, parseHostPathId, type PathInspection, pathsOverlap } from "#api/index.ts";
 import { errorMessage, KeyedLock, untilAborted } from "#lib/base/index.ts";
-import type { KubeletParts } from "#node/kubelet/extension.ts";
-import type { KubeletHost } from "#node/kubelet/host.ts";
-import { holdsNoData, innerStageName } from "#node/kubelet/storage/host-path-layout.ts";
+import { holdsNoData, innerStageName, type KubeletHost, type KubeletParts } from "#node/kubelet/public.ts";
 import { shellWord } from "../api/backup-sources.ts";
 import {
   hasRestoreEnded,

@@ -1,5 +1,5 @@
 /** The kubelet's backup extension. It backs up and restores volumes, and hosts other nodes' repositories. */
-import type { KubeletExtension } from "#node/kubelet/extension.ts";
+import type { KubeletExtension } from "#node/kubelet/public.ts";
 import type { ListRepository, Restic, ServeRepository } from "../restic/index.ts";
 import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts";
 import { HostedRepositories } from "./hosted-repositories.ts";

@@ -3,9 +3,7 @@
  */
 import { Hono } from "hono";
 import { type Clock, streamOf, within } from "#lib/base/index.ts";
-import type { RequireAccess } from "#node/kubelet/extension.ts";
-import type { PeerEnv } from "#node/kubelet/server/local-volume-routes.ts";
-import { RequestError } from "#node/kubelet/server/request-error.ts";
+import { type PeerEnv, RequestError, type RequireAccess } from "#node/kubelet/public.ts";
 import type { HostPathJob, JobReport, PathQuery, RepositoryGrant, RestoreJob, SaveJob } from "../api/backups.ts";
 import type { ServeRepository } from "../restic/index.ts";
 import type { HostPathRestores } from "./host-path-restores.ts";

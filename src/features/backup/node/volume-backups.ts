@@ -2,8 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import type { KubeletEvents } from "#node/kubelet/events.ts";
-import type { BackupOrigin, LocalVolumes } from "#node/kubelet/storage/local-volumes.ts";
+import type { BackupOrigin, KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
 import type { JobFailure, RestoreJob, SaveJob, SaveOutcome } from "../api/backups.ts";
 import { type Restic, ResticError, type Saved } from "../restic/index.ts";
 import { type Hook, type HookDependencies, hookOf, runHook } from "./hooks.ts";

@@ -1,6 +1,5 @@
 /** Defines the backup and restore problems. `src/api/problems/README.md` explains how to add a problem. */
-import { nodeDown, type ProblemDefinition } from "#api/problems/definition.ts";
-import type { ProblemReport } from "#api/problems/problem.ts";
+import { nodeDown, type ProblemDefinition, type ProblemReport } from "#api/problems/index.ts";
 
 export type BackupFinding = ProblemReport<keyof typeof backupProblemDefinitions>;
 

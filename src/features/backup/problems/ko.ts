@@ -1,5 +1,5 @@
 /** The Korean texts of the problems of backups and restores. */
-import type { ProblemText } from "#api/problems/definition.ts";
+import type { ProblemText } from "#api/problems/index.ts";
 import type { backupProblemDefinitions } from "./definitions.ts";
 
 export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDefinitions, ProblemText>> = {

@@ -1,15 +1,15 @@
 /** Rules that detect problems with backups, restores, and claims that request failover but could not fail over. */
-import { hostPathId } from "#api/kinds/storage/host-paths.ts";
 import {
+  hostPathId,
   isLocalVolume,
   isLocalVolumeUsed,
+  keyOf,
   localAnnotations,
   localNodeOf,
   usesVolume,
-} from "#api/kinds/storage/local-volumes.ts";
-import { keepPodsLabel, keepsPods } from "#api/kubun/nodes.ts";
-import { keyOf } from "#api/meta/keys.ts";
-import { described, type RuleContext } from "#api/problems/problem.ts";
+} from "#api/index.ts";
+import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
+import { described, type RuleContext } from "#api/problems/index.ts";
 import { shellWord } from "../api/backup-sources.ts";
 import {
   backupSecretNamespace,

@@ -1,5 +1,5 @@
 /** The objects that the backup problem rules read, and their API paths. */
-import { type CoreState, listSource, type SourcesOf } from "#api/problems/state.ts";
+import { type CoreState, listSource, type SourcesOf } from "#api/problems/index.ts";
 import type { Backup, BackupRule, BackupSchedule, Restore } from "../api/index.ts";
 
 export interface BackupState extends CoreState {

@@ -1,5 +1,5 @@
 /** Summarizes the state of the backups in each location. */
-import { parseTime } from "#api/meta/time.ts";
+import { parseTime } from "#api/index.ts";
 import { type BackupSource, findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
 import { endedBackups, isBackupLost, isInFuture, timeOfBackup, unreplacedLosses } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";

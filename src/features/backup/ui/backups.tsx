@@ -1,13 +1,19 @@
 /** The Backups page, which shows the same information as `agent backup list`. */
 import { useMemo } from "preact/hooks";
-import { Age, Button, Card, Command, ObjectLink, Page, Status } from "#dashboard/browser/components/basics.tsx";
-import { ask } from "#dashboard/browser/components/dialogs.tsx";
-import { type Column, Table } from "#dashboard/browser/components/table.tsx";
-import { request } from "#dashboard/browser/state/api.ts";
-import { useList } from "#dashboard/browser/state/lists.ts";
-import { isPast } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
-import type { Tone } from "#dashboard/model/summaries.ts";
+import {
+  Age,
+  ask,
+  Button,
+  Card,
+  type Column,
+  Command,
+  ObjectLink,
+  Page,
+  Status,
+  Table,
+} from "#dashboard/browser/components/index.ts";
+import { isPast, request, t, useList } from "#dashboard/browser/state/index.ts";
+import type { Tone } from "#dashboard/model/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { hasBackupEnded, isVerificationPending, sequenceOf, stateOfBackup, timeOfBackup } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";

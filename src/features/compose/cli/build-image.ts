@@ -1,8 +1,7 @@
 /** Builds a service's image with the user's builder, and uploads the layers that the cluster does not have. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { UsageError } from "#cli/errors.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { type Io, UsageError } from "#cli/index.ts";
 import { sendArchive } from "#features/registry/cli/send-archive.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { fullName } from "#node/runtime/images/index.ts";

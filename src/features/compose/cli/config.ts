@@ -1,6 +1,5 @@
-import { formatData } from "#cli/output/format.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { formatData } from "#cli/output/index.ts";
 import { imageOf, type Project, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { readProject, reportsOn } from "./project.ts";

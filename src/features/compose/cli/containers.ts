@@ -1,11 +1,8 @@
 /** Finds a project's running containers, and runs commands in them. */
 import type { Pod } from "#api/types/core.v1.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { podStreamPath, runRemoteCommand } from "#cli/connection/remote-command.ts";
-import type { Session } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { asTyped, oneLine } from "#cli/output/text.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { podStreamPath, runRemoteCommand, type Session } from "#cli/connection/index.ts";
+import { type Io, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { asTyped, oneLine } from "#cli/output/index.ts";
 import { isOneOff, podsOf, serviceOf, type Snapshot, stateOf } from "../api/index.ts";
 
 /** An empty list means all services. */

@@ -1,7 +1,6 @@
 import { dumpYaml } from "#api/index.ts";
-import { formatList } from "#cli/output/format.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { formatList } from "#cli/output/index.ts";
 import { convertProject, objectsOf, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";

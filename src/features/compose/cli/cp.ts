@@ -1,8 +1,6 @@
 import { isAbsolute } from "node:path";
-import { copyFiles } from "#cli/copy/copy-files.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { copyFiles } from "#cli/commands/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { objectName, takeSnapshot } from "../api/index.ts";
 import { runningPodAt, runningPodsOf } from "./containers.ts";
 import { indexFlag, projectFlags } from "./flags.ts";

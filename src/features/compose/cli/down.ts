@@ -1,7 +1,5 @@
-import { UsageError } from "#cli/errors.ts";
-import { asTyped } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
+import { asTyped } from "#cli/output/index.ts";
 import { claimNamesOf, down, orphansOf, takeSnapshot, warnOfOrphans } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { connect, findProject, orphanPolicyOf, select } from "./project.ts";

@@ -1,8 +1,6 @@
 import { runAsCommand } from "#api/index.ts";
-import { parseVariable } from "#cli/arguments/variable.ts";
-import { podStreamPath, runRemoteCommand } from "#cli/connection/remote-command.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseVariable } from "#cli/index.ts";
 import { objectName, takeSnapshot } from "../api/index.ts";
 import { runningPodAt } from "./containers.ts";
 import { indexFlag, processFlags, projectFlags } from "./flags.ts";

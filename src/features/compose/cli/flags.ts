@@ -1,6 +1,5 @@
 /** Flags shared by the `agent compose` commands. They match `docker compose`. */
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
+import { defineFlags, type OptionsOf, parseWholeNumber } from "#cli/index.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 /** Project flags, which come before the subcommand. */

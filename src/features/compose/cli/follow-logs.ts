@@ -1,9 +1,9 @@
 /** Streams a project's container logs to one terminal, prefixing each line with its container name. */
 import { isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { readLog } from "#cli/connection/read-log.ts";
-import { LinePrefixer } from "#cli/output/lines.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { readLog } from "#cli/connection/index.ts";
+import type { Io } from "#cli/index.ts";
+import { LinePrefixer } from "#cli/output/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { isOneOff, Observer, podsOf, serviceOf, type ProjectHandle, type Snapshot } from "../api/index.ts";
 import { colored } from "./project.ts";

@@ -1,7 +1,6 @@
 import { imageIdAnnotation } from "#api/application/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { podsOf, serviceOf, takeSnapshot, workloadsOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { formatLines, formatListing, listingFlags } from "./listing.ts";

@@ -1,5 +1,5 @@
 /** `agent compose`. Every `agent` invocation loads this file, so imports are lazy. */
-import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
+import { type CommandEntry, defineCommand } from "#cli/index.ts";
 import { projectFlags } from "./flags.ts";
 import { unsupportedCommands } from "./unsupported.ts";
 

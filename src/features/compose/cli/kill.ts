@@ -1,6 +1,5 @@
 import { signalCommand } from "#api/index.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { serviceOf, stop, takeSnapshot } from "../api/index.ts";
 import { outputOf, runningPodsOf } from "./containers.ts";
 import { projectFlags } from "./flags.ts";

@@ -1,8 +1,6 @@
 /** The output flags and formats of the commands that list things. */
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { oneLine } from "#cli/output/text.ts";
-import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
+import { defineFlags, type OptionsOf } from "#cli/index.ts";
+import { formatData, formatTable, isDataFormat, oneLine } from "#cli/output/index.ts";
 
 export const listingFlags = defineFlags()
   .choice("--format <format>", "table or json", ["table", "json"])

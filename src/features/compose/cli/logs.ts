@@ -1,6 +1,5 @@
-import { logQueryOf } from "#cli/commands/inspection/logs.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { logQueryOf } from "#cli/commands/index.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { projectFlags } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
 import { connect, projectNameOf } from "./project.ts";

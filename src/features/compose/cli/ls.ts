@@ -1,8 +1,7 @@
 import { type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { composeLabels, isDown, podsOf, type ProjectHandle, serviceOf, stateOf, takeSnapshot } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { formatLines, formatListing, listingFlags } from "./listing.ts";

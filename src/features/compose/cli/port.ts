@@ -1,7 +1,4 @@
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
 import { takeSnapshot } from "../api/index.ts";
 import { runningPodAt } from "./containers.ts";
 import { indexFlag, projectFlags } from "./flags.ts";

@@ -1,6 +1,6 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
-import { nodeOfThisMachine } from "#cli/connection/local-node.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { nodeOfThisMachine } from "#cli/connection/index.ts";
+import type { Io } from "#cli/index.ts";
 import { fullName } from "#node/runtime/images/index.ts";
 import {
   ComposeError,

@@ -1,13 +1,9 @@
 /** Finds and loads a command's Compose files, and connects to the project's namespace. */
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
-import { type ConnectionOptions, openSession, type Session } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { oneLine } from "#cli/output/text.ts";
-import type { OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { type Progress, withProgress } from "#cli/terminal/progress.ts";
-import { writeStyled } from "#cli/terminal/styled.ts";
+import { type ConnectionOptions, openSession, type Session } from "#cli/connection/index.ts";
+import { type Io, type OptionsOf, type Progress, UsageError, withProgress, writeStyled } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type LoadedProject, loadProject, objectName, readEnvironment, type ProjectHandle } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";

@@ -1,7 +1,6 @@
 import { formatAge } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import {
   type ContainerState,
   hasHealthcheck,

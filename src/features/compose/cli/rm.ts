@@ -1,6 +1,4 @@
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf } from "#cli/index.ts";
 import { down, isDown, serviceOf, takeSnapshot, workloadsOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connect, select } from "./project.ts";

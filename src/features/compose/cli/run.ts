@@ -2,12 +2,8 @@ import { literalText } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { aliasesAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { parseVariable } from "#cli/arguments/variable.ts";
-import { podStreamPath, runRemoteCommand } from "#cli/connection/remote-command.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseVariable, UsageError, withProgress } from "#cli/index.ts";
 import { within } from "#lib/base/index.ts";
 import {
   composeLabels,

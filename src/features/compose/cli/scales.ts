@@ -1,6 +1,5 @@
 /** The `SERVICE=NUMBER` arguments of `scale` and `up --scale`. */
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { UsageError } from "#cli/errors.ts";
+import { parseWholeNumber, UsageError } from "#cli/index.ts";
 import type { LoadedProject } from "../api/index.ts";
 
 export function parseScales(words: readonly string[]): ReadonlyMap<string, number> {

@@ -1,5 +1,4 @@
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { start, takeSnapshot, workloadsOf, serviceOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { convertForFiles } from "./prepare.ts";

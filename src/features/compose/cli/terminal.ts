@@ -1,4 +1,4 @@
-import type { OptionsOf } from "#cli/program/syntax.ts";
+import type { OptionsOf } from "#cli/index.ts";
 import type { processFlags } from "./flags.ts";
 
 export const usesTerminal = ({ tty }: OptionsOf<typeof processFlags>): boolean =>

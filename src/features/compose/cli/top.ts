@@ -1,6 +1,4 @@
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { takeSnapshot } from "../api/index.ts";
 import { outputOf, runningPodsOf } from "./containers.ts";
 import { projectFlags } from "./flags.ts";

@@ -1,6 +1,5 @@
 /** Rejects the commands and flags of Docker Compose that kubun lacks, and says what to do instead. */
-import { UsageError } from "#cli/errors.ts";
-import { type CommandEntry, defineCommand, defineFlags } from "#cli/program/syntax.ts";
+import { type CommandEntry, defineCommand, defineFlags, UsageError } from "#cli/index.ts";
 
 const commands: Readonly<Record<string, string>> = {
   watch: 'run "agent compose up -d --build" after a change, or bind-mount the source directory',

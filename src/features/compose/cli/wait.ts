@@ -1,9 +1,7 @@
 /** The flags with which `up` and `start` wait for healthy services. */
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { limit } from "#cli/connection/follow.ts";
-import { UsageError } from "#cli/errors.ts";
-import { asTyped } from "#cli/output/text.ts";
-import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
+import { limit } from "#cli/connection/index.ts";
+import { defineFlags, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { asTyped } from "#cli/output/index.ts";
 import type { ProjectHandle } from "../api/index.ts";
 
 export const waitFlags = defineFlags()

@@ -1,15 +1,12 @@
 /** The form that deploys a pasted Compose file, like `agent compose up --wait`. An update shows a diff first. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { Button, Failure, Field, lazy, Loading, Notice } from "#dashboard/browser/components/basics.tsx";
-import { useWork } from "#dashboard/browser/components/dialogs.tsx";
-import { useLoaded } from "#dashboard/browser/state/lists.ts";
-import { mayLeave } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import { Button, Failure, Field, lazy, Loading, Notice, useWork } from "#dashboard/browser/components/index.ts";
+import { mayLeave, t, useLoaded } from "#dashboard/browser/state/index.ts";
 import { loadCompose } from "./load-engine.ts";
 import type { OpenedProject, Place, Plan } from "./pasted-project.ts";
 import type { Source } from "./stored-file.ts";
 
-const Difference = lazy(async () => (await import("#dashboard/browser/editor/editor.tsx")).Difference);
+const Difference = lazy(async () => (await import("#dashboard/browser/editor/index.ts")).Difference);
 
 /** `hrefOf` returns the URL of a deployed project's page. */
 export function NewProject({ hrefOf }: Required<Pick<EditorProps, "hrefOf">>) {

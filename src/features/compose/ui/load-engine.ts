@@ -1,8 +1,7 @@
 /** Loads the Compose engine and connects it to the cluster. */
 import type { Transport } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
-import { request } from "#dashboard/browser/state/api.ts";
-import { clock } from "#dashboard/browser/state/clock.ts";
+import { clock, request } from "#dashboard/browser/state/index.ts";
 import type { ProjectHandle } from "../api/index.ts";
 import type * as Engine from "./engine.ts";
 

@@ -3,9 +3,7 @@ import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import type { Application } from "#api/application/index.ts";
 import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "#api/index.ts";
-import { parseVariable } from "#cli/arguments/variable.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { UsageError } from "#cli/errors.ts";
+import { parseVariable, parseWholeNumber, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { fullName } from "#node/runtime/images/index.ts";
 

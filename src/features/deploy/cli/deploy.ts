@@ -4,17 +4,17 @@ import { ifFound, type ObjectName, resourceReferences } from "#api/client/index.
 import { clusterImages, dumpYaml, isReason, type KubeObject } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
-import { parseDuration } from "#cli/arguments/duration.ts";
-import { applyOne } from "#cli/changes/apply-object.ts";
-import { limit } from "#cli/connection/follow.ts";
-import { writerOf } from "#cli/connection/local-node.ts";
-import { openSession, type Session } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { dryRunNote, formatList, nameOf } from "#cli/output/format.ts";
-import { asTyped, oneLine, shellWord } from "#cli/output/text.ts";
-import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { applyOne, limit, openSession, type Session, writerOf } from "#cli/connection/index.ts";
+import {
+  type CommandDefinition,
+  defineCommand,
+  type Io,
+  type OptionsOf,
+  parseDuration,
+  UsageError,
+  withProgress,
+} from "#cli/index.ts";
+import { asTyped, dryRunNote, formatList, nameOf, oneLine, shellWord } from "#cli/output/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { askHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";

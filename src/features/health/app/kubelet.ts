@@ -1,5 +1,5 @@
-import { whileRunning } from "#app/components/component.ts";
-import type { KubeletEnvironment } from "#app/subprocesses/kubelet/environment.ts";
+import { whileRunning } from "#app/components/index.ts";
+import type { KubeletEnvironment } from "#app/subprocesses/kubelet/index.ts";
 import type { KubeletExtension } from "#node/kubelet/index.ts";
 import { checkRoutes } from "../node/index.ts";
 import { podNetworkProbe } from "./pod-network/probe.ts";

@@ -1,10 +1,10 @@
 /** Exports node and store problems as metrics, using the same rules as `agent status`. */
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import type { NodeStore } from "#app/server/store/store.ts";
+import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { NodeStore } from "#app/server/index.ts";
 import { readMemberInfos } from "#cluster/membership/index.ts";
 import { within, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
-import type { ProblemCatalog } from "#api/problems/index.ts";
 
 /** Without a quorum, a response may never come, and the other metrics must not wait for it. */
 const answerMsMax = 1_000;

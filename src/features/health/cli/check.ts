@@ -1,17 +1,20 @@
 /** `agent check`: preflight checks for a machine, and connectivity checks between the nodes of a cluster. */
 import { existsSync } from "node:fs";
-import { flagGroups } from "#app/config/index.ts";
-import { dataPaths, type NodeConfig, readNodeFile, resolveConfig } from "#app/index.ts";
-import { locateNode } from "#cli/connection/local-node.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { describeError, UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { asTyped, oneLine, paragraphWithCommand } from "#cli/output/text.ts";
-import { nodeSettingsOf } from "#cli/program/node-flags.ts";
-import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
+import { flagGroups } from "#app/config/flags/index.ts";
+import { dataPaths, type NodeConfig, readNodeFile, resolveConfig } from "#app/index.ts";
+import { nodeSettingsOf } from "#cli/commands/node/index.ts";
+import { locateNode, openSession } from "#cli/connection/index.ts";
+import {
+  type CommandDefinition,
+  defineCommand,
+  describeError,
+  type Io,
+  type OptionsOf,
+  UsageError,
+  withProgress,
+} from "#cli/index.ts";
+import { asTyped, formatData, isDataFormat, oneLine, paragraphWithCommand } from "#cli/output/index.ts";
 import { readDnsZones } from "#features/ingress/app/certificates/acme-dns-file.ts";
 import { checkAllImages, checkMachine } from "../app/checks/index.ts";
 import { checkCluster, type ClusterCheckResult } from "./cluster-checks.ts";

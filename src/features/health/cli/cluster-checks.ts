@@ -4,12 +4,12 @@
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
+import type { CoreState, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CheckResult } from "#app/index.ts";
-import { limit } from "#cli/connection/follow.ts";
+import { limit } from "#cli/connection/index.ts";
 import type { MemberInfo } from "#cluster/membership/index.ts";
 import { errorMessage, Semaphore, splitHostPort } from "#lib/base/index.ts";
-import type { ProblemCatalog, CoreState } from "#api/problems/index.ts";
 import { clockDifferenceMsMax, checkResultOf, type NodeCheck } from "../app/checks/index.ts";
 import { readClusterState } from "./cluster-state.ts";
 

@@ -1,7 +1,6 @@
 /** Formats the pod network paths between nodes for `agent status`. */
 import type { PodPath } from "#api/kubun/index.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { paragraph } from "#cli/output/text.ts";
+import { formatTable, paragraph } from "#cli/output/index.ts";
 
 const rowsMax = 20;
 const warning =

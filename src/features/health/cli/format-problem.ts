@@ -1,7 +1,7 @@
 /** Formats problems as text: what is wrong, since when, and what to do. */
 import { formatAge } from "#api/index.ts";
 import type { Problem, ProblemCatalog, RootProblem } from "#api/problems/index.ts";
-import { asTyped, oneLine, paragraph, paragraphWithCommand } from "#cli/output/text.ts";
+import { asTyped, oneLine, paragraph, paragraphWithCommand } from "#cli/output/index.ts";
 
 /** Truncates user-controlled text, such as image names and termination messages of up to 4 KiB. */
 const shortened = (text: string): string => (text.length > 600 ? `${text.slice(0, 600)}…` : text);

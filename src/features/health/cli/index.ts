@@ -1,9 +1,8 @@
 /** Diagnostic commands. Every run of `agent` loads this file, so it imports their code lazily. */
+import type { ProblemCatalog } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { NodeConfig } from "#app/index.ts";
-import type { CommandEntry } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { CommandEntry, Io } from "#cli/index.ts";
 
 export const healthCommands = (loadCatalog: () => Promise<ProblemCatalog>): readonly CommandEntry[] => [
   { name: "status", load: async () => (await import("./status.ts")).statusCommand(await loadCatalog()) },

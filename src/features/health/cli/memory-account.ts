@@ -1,5 +1,5 @@
 /** Formats a server's memory usage from its metrics (docs/guides/metrics.md). */
-import { formatTable } from "#cli/output/table.ts";
+import { formatTable } from "#cli/output/index.ts";
 import { formatBytes, getKey, lookupTable } from "#lib/base/index.ts";
 
 const processNames = lookupTable<string>({

@@ -1,6 +1,6 @@
-import type { healthProblemDefinitions } from "../problems/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { healthProblemDefinitions } from "../problems/index.ts";
 
 const startFailures: ReadonlySet<string> = new Set<keyof typeof healthProblemDefinitions>([
   "ImageNotPulled",

@@ -1,5 +1,5 @@
-import type { Io } from "#cli/terminal/io.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { Io } from "#cli/index.ts";
 import { collectStatus } from "./status.ts";
 
 const problemLengthMax = 400;

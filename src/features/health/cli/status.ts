@@ -5,7 +5,7 @@
 import { accessSync, constants } from "node:fs";
 import { hostname } from "node:os";
 import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
-import { type PodPath, podPathsOf, type ServerPath, serverPathsOf, isSuspended } from "#api/kubun/index.ts";
+import { isSuspended, type PodPath, podPathsOf, type ServerPath, serverPathsOf } from "#api/kubun/index.ts";
 import type { CoreState, Problem, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
@@ -18,16 +18,16 @@ import {
   readNodeFile,
   type ReplicaStatus,
 } from "#app/index.ts";
-import { limit } from "#cli/connection/follow.ts";
-import { locateNode } from "#cli/connection/local-node.ts";
-import { type ConnectionOptions, openSession, type Session } from "#cli/connection/session.ts";
-import { describeError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { asTyped, paragraph } from "#cli/output/text.ts";
-import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { type ConnectionOptions, limit, locateNode, openSession, type Session } from "#cli/connection/index.ts";
+import {
+  type CommandDefinition,
+  defineCommand,
+  describeError,
+  type Io,
+  type OptionsOf,
+  withProgress,
+} from "#cli/index.ts";
+import { asTyped, formatData, formatTable, isDataFormat, paragraph } from "#cli/output/index.ts";
 import { errorMessage, formatBytes, within } from "#lib/base/index.ts";
 import { explainAgentFailure } from "./agent-failure.ts";
 import { readClusterState } from "./cluster-state.ts";

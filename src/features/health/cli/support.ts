@@ -3,19 +3,20 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Client } from "#api/client/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
-import { limit } from "#cli/connection/follow.ts";
-import { locateNode } from "#cli/connection/local-node.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData } from "#cli/output/format.ts";
-import { shellWord } from "#cli/output/text.ts";
-import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { coreSources, type CoreState, type ProblemCatalog } from "#api/problems/index.ts";
+import { limit, locateNode, openSession } from "#cli/connection/index.ts";
+import {
+  type CommandDefinition,
+  defineCommand,
+  type Io,
+  type OptionsOf,
+  UsageError,
+  withProgress,
+} from "#cli/index.ts";
+import { formatData, shellWord } from "#cli/output/index.ts";
 import { errorMessage, formatBytes, parseJson, Semaphore } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
-import { type ProblemCatalog, type CoreState, coreSources } from "#api/problems/index.ts";
 import { collectCheckResults } from "./check.ts";
 import { formatMemoryAccount } from "./memory-account.ts";
 import { Redaction, withoutCredentials } from "./redaction.ts";

@@ -1,8 +1,7 @@
 /** A worker's view of its connectivity to the servers. Needs no admin kubeconfig. */
 import { existsSync } from "node:fs";
 import { askAgent, type NodeFile, probePort, type WorkerConnection } from "#app/index.ts";
-import { listedKubeconfig } from "#cli/connection/local-node.ts";
-import { findKubeconfig } from "#cli/system/kubeconfig.ts";
+import { findKubeconfig, listedKubeconfig } from "#cli/connection/index.ts";
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 
 export interface ServerLine {

@@ -1,6 +1,5 @@
 import { Hono } from "hono";
-import type { RequireAccess } from "#node/kubelet/extension.ts";
-import type { PeerEnv } from "#node/kubelet/server/local-volume-routes.ts";
+import type { PeerEnv, RequireAccess } from "#node/kubelet/public.ts";
 
 /** Serves `GET /check` on the kubelet port, which `agent check` calls to run each node's checks. */
 export const checkRoutes = (check: (query: URLSearchParams) => Promise<object>, needs: RequireAccess): Hono<PeerEnv> =>

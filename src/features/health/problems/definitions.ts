@@ -2,9 +2,12 @@
  * Declares the problems of nodes, the store, workloads and Services. `src/api/problems/README.md` explains how to add a
  * problem.
  */
-import type { ComponentProblemCode } from "#api/problems/component-definitions.ts";
-import { nodeDown, type ProblemDefinition } from "#api/problems/definition.ts";
-import type { ProblemReport } from "#api/problems/problem.ts";
+import {
+  type ComponentProblemCode,
+  nodeDown,
+  type ProblemDefinition,
+  type ProblemReport,
+} from "#api/problems/index.ts";
 
 export type HealthFinding = ProblemReport<keyof typeof healthProblemDefinitions | ComponentProblemCode>;
 

@@ -1,5 +1,5 @@
 /** The Korean texts of the problems of nodes, the store, workloads and Services. */
-import type { ProblemText } from "#api/problems/definition.ts";
+import type { ProblemText } from "#api/problems/index.ts";
 import type { healthProblemDefinitions } from "./definitions.ts";
 
 export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDefinitions, ProblemText>> = {

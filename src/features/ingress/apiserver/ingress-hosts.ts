@@ -6,8 +6,7 @@
 import { forbidden, keyOf, type KubeObject } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { type AdmissionPlugin, forResource, type PluginContext } from "#apiserver/admission/plugin.ts";
-import { resourceName } from "#apiserver/registry/keys.ts";
+import { type AdmissionPlugin, forResource, type PluginContext, resourceName } from "#apiserver/index.ts";
 import { type HostClaim, hostClaims } from "../api/kinds/host-claim.ts";
 import {
   conflictMessage,

@@ -5,12 +5,7 @@
 import { invalid, invalidValue, keyOf } from "#api/index.ts";
 import { ownClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
-import {
-  type AdmissionPlugin,
-  type AdmissionRequest,
-  forResource,
-  type PluginContext,
-} from "#apiserver/admission/plugin.ts";
+import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "#apiserver/index.ts";
 import type { AnnotationVerdict } from "../api/kinds/route-report.ts";
 import {
   annotationsOfIngress,

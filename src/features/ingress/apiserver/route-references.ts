@@ -2,7 +2,7 @@
 import type { KubeObject } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
-import type { NodeReferences } from "#apiserver/authz/node-references.ts";
+import type { NodeReferences } from "#apiserver/index.ts";
 import type { BackendTlsPolicy, Gateway, ReferenceGrant } from "../api/kinds/gateway-api.ts";
 import {
   annotationsOfRoute,

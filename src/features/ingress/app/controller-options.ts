@@ -1,6 +1,4 @@
-import { localAddress } from "#app/config/network/addresses.ts";
-import { portUser } from "#app/config/network/cluster-ports.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
+import { localAddress, type NodeConfig, portUser } from "#app/config/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { RoutingOptions } from "../controllers/index.ts";
 import { readDnsZones } from "./certificates/acme-dns-file.ts";

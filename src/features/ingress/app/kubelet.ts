@@ -1,4 +1,4 @@
-import type { KubeletEnvironment } from "#app/subprocesses/kubelet/environment.ts";
+import type { KubeletEnvironment } from "#app/subprocesses/kubelet/index.ts";
 import type { KubeletExtension } from "#node/kubelet/index.ts";
 import { readIngressMetrics } from "./state-socket.ts";
 

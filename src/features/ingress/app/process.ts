@@ -3,15 +3,11 @@
  * either save the memory. `subprocess.ts` defines the subprocess's components.
  */
 import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
-import { nodeAccess } from "#app/common/node.ts";
-import { startSubprocess, subprocesses, subprocessHealth } from "#app/common/subprocesses.ts";
-import { defineHostComponent, started } from "#app/components/component.ts";
-import { hasIngress, hasRealPods } from "#app/config/features.ts";
-import { proxyBindAddress } from "#app/config/network/addresses.ts";
-import { portUser } from "#app/config/network/cluster-ports.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
-import { checkPort } from "#app/preflight/check-port.ts";
-import type { AgentMethods } from "#app/subprocesses/protocol.ts";
+import { nodeAccess, startSubprocess, subprocesses, subprocessHealth } from "#app/common/index.ts";
+import { defineHostComponent, started } from "#app/components/index.ts";
+import { hasIngress, hasRealPods, type NodeConfig, portUser, proxyBindAddress } from "#app/config/index.ts";
+import { checkPort } from "#app/preflight/index.ts";
+import type { AgentMethods } from "#app/subprocesses/index.ts";
 import { cidrsOf, type World } from "#lib/base/index.ts";
 import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";

@@ -4,7 +4,7 @@
  */
 import type { Transport } from "#api/client/index.ts";
 import { foreignRequests } from "#api/kubun/index.ts";
-import type { ApiAccess } from "#app/subprocesses/api-access.ts";
+import type { ApiAccess } from "#app/subprocesses/index.ts";
 
 const readable = [
   /^\/api\/v1\/(services|nodes|namespaces|namespaces\/[^/]+\/(secrets|configmaps))$/,

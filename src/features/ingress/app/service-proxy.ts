@@ -1,5 +1,5 @@
 import { type InformerSet, resourceReferences } from "#api/client/index.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
+import type { NodeConfig } from "#app/config/index.ts";
 import { settingsOf } from "../api/routing/settings.ts";
 
 /** Tells the Service proxy which ports the HTTP proxy uses, and which Services may take them over. */

@@ -1,15 +1,25 @@
 /** The HTTP proxy subprocess. It drops root before it reads any data from a client or a tenant. */
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { serviceTraffic } from "#api/index.ts";
-import { defineComponent, defineSlot, type Environment, type Started, started } from "#app/components/component.ts";
-import type { ComponentRunner } from "#app/components/runner.ts";
-import { proxyBindAddress } from "#app/config/network/addresses.ts";
-import { portUser } from "#app/config/network/cluster-ports.ts";
-import { type AgentLink, agentLink } from "#app/subprocesses/agent-link.ts";
-import { connectToApi } from "#app/subprocesses/api-access.ts";
-import { egressFactsOf } from "#app/subprocesses/egress-facts.ts";
-import { offlineCache, offlineCacheIn } from "#app/subprocesses/offline-cache.ts";
-import type { IngressSetup, SubprocessMethods } from "#app/subprocesses/protocol.ts";
+import {
+  type ComponentRunner,
+  defineComponent,
+  defineSlot,
+  type Environment,
+  type Started,
+  started,
+} from "#app/components/index.ts";
+import { portUser, proxyBindAddress } from "#app/config/index.ts";
+import {
+  agentLink,
+  type AgentLink,
+  connectToApi,
+  egressFactsOf,
+  type IngressSetup,
+  offlineCache,
+  offlineCacheIn,
+  type SubprocessMethods,
+} from "#app/subprocesses/index.ts";
 import { errorMessage, isLoopbackIp, within } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";

@@ -1,7 +1,5 @@
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { readIngressCa } from "./https.ts";
 
 const syntax = defineCommand("ingress-ca", "print the certificate of the Ingress CA")

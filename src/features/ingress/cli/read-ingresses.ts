@@ -2,9 +2,8 @@
 import { resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { CheckResult } from "#app/index.ts";
-import { readManifests } from "#cli/arguments/manifests.ts";
-import { type ConnectionOptions, openSession } from "#cli/connection/session.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { type ConnectionOptions, openSession, readManifests } from "#cli/connection/index.ts";
+import type { Io } from "#cli/index.ts";
 import { checkIngresses } from "./ingress-checks.ts";
 
 /** Reads from files, or from the kubeconfig's cluster, which does not have to be a kubun cluster. */

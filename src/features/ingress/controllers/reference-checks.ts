@@ -4,8 +4,7 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
-import { type ControllerContext, type PolicyRule, type Watch, watch } from "#control/controllers/controller.ts";
-import { ifFound } from "#control/controllers/shared/writes.ts";
+import { type ControllerContext, ifFound, type PolicyRule, type Watch, watch } from "#control/controllers/public.ts";
 import { type Data, dataOf, type DataReference, nameOfReference, problemOfData } from "../api/routing/index.ts";
 import type { RoutingOptions } from "./options.ts";
 

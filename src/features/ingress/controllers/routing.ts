@@ -3,7 +3,7 @@
  * plans all objects together.
  */
 import { type InformerSet, resourceReferences } from "#api/client/index.ts";
-import type { ControllerContext, ControllerOptions, Watch } from "#control/controllers/controller.ts";
+import type { ControllerContext, ControllerOptions, Watch } from "#control/controllers/public.ts";
 import { within } from "#lib/base/index.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";

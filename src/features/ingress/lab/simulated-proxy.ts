@@ -1,9 +1,6 @@
 /** Runs a node's HTTP proxy on Request and Response objects instead of sockets. Bodies are not streamed. */
 import { type Client, type InformerSet, resourceReferences } from "#api/client/index.ts";
-import type { Boot } from "#lab/library/machine/boot.ts";
-import { NetworkError } from "#lab/library/machine/network.ts";
-import type { NodeListener, PortHandler } from "#lab/library/machine/composition.ts";
-import { settings } from "#lab/library/machine/surroundings.ts";
+import { type Boot, NetworkError, type NodeListener, type PortHandler, settings } from "#lab/library/machine/index.ts";
 import { cidrsOf, concatBytes } from "#lib/base/index.ts";
 import {
   type BodyEvents,

@@ -1,5 +1,5 @@
 /** The Korean texts of the problems of Ingresses, Gateways and routes. */
-import type { ProblemText } from "#api/problems/definition.ts";
+import type { ProblemText } from "#api/problems/index.ts";
 import type { ingressProblemDefinitions } from "./definitions.ts";
 
 export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemDefinitions, ProblemText>> = {

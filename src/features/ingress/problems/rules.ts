@@ -1,7 +1,6 @@
 /** Rules that detect problems with Ingresses, Gateways and their routes. */
-import { backendsOf } from "#api/kinds/networking/v1/ingress-backends.ts";
-import { commandFor, described, identityOf, lastSeen, type RuleContext, subjectOf } from "#api/problems/problem.ts";
-import { keyOf } from "#api/meta/keys.ts";
+import { backendsOf, keyOf } from "#api/index.ts";
+import { commandFor, described, identityOf, lastSeen, type RuleContext, subjectOf } from "#api/problems/index.ts";
 import type { Event, Service } from "#api/types/core.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { IngressFinding } from "./definitions.ts";

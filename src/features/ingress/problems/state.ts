@@ -1,5 +1,5 @@
 /** The objects that the ingress problem rules read, and their API paths. */
-import { type CoreState, namespacedSource, type SourcesOf } from "#api/problems/state.ts";
+import { type CoreState, namespacedSource, type SourcesOf } from "#api/problems/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { RouteReport } from "../api/index.ts";
 

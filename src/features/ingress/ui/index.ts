@@ -1,6 +1,5 @@
-import type { FeaturePage } from "#dashboard/browser/shell/feature-page.ts";
-import { listOf } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import type { FeaturePage } from "#dashboard/browser/components/index.ts";
+import { listOf, t } from "#dashboard/browser/state/index.ts";
 import { hostClaimResource } from "./resources.ts";
 
 export const ingressPages: readonly FeaturePage[] = [

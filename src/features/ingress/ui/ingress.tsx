@@ -1,13 +1,9 @@
 /** The Ingress detail view. */
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { Card, ObjectLink } from "#dashboard/browser/components/basics.tsx";
-import { HostLink, outerAddresses } from "#dashboard/browser/object/service.tsx";
-import { OwnProblems } from "#dashboard/browser/object/shared.tsx";
-import type { View, ViewProps } from "#dashboard/browser/object/view.ts";
-import { useObjects } from "#dashboard/browser/state/lists.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
-import { known } from "#dashboard/model/resources.ts";
-import { routesOf } from "#dashboard/model/topology.ts";
+import { Card, ObjectLink } from "#dashboard/browser/components/index.ts";
+import { HostLink, outerAddresses, OwnProblems, type View, type ViewProps } from "#dashboard/browser/object/index.ts";
+import { t, useObjects } from "#dashboard/browser/state/index.ts";
+import { known, routesOf } from "#dashboard/model/index.ts";
 import { RouteReport } from "./route-report.tsx";
 
 export const ingressView: View<Ingress> = { Summary: IngressSummary };

@@ -1,10 +1,8 @@
 /** Shows the RouteReport of an Ingress, a Gateway or a route. */
 import type { KubeObject } from "#api/index.ts";
-import { Card, Status } from "#dashboard/browser/components/basics.tsx";
-import { OwnProblems } from "#dashboard/browser/object/shared.tsx";
-import type { View, ViewProps } from "#dashboard/browser/object/view.ts";
-import { useObjects } from "#dashboard/browser/state/lists.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+import { Card, Status } from "#dashboard/browser/components/index.ts";
+import { OwnProblems, type View, type ViewProps } from "#dashboard/browser/object/index.ts";
+import { t, useObjects } from "#dashboard/browser/state/index.ts";
 import { routeReportResource } from "./resources.ts";
 import type { IngressState } from "../problems/state.ts";
 

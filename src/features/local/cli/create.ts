@@ -3,13 +3,17 @@ import { resolve } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
 import { checkDns1123Label } from "#api/index.ts";
 import { release } from "#app/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { asTyped } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { type Progress, withProgress } from "#cli/terminal/progress.ts";
+import { openSession } from "#cli/connection/index.ts";
+import {
+  defineCommand,
+  type Io,
+  type OptionsOf,
+  parseWholeNumber,
+  type Progress,
+  UsageError,
+  withProgress,
+} from "#cli/index.ts";
+import { asTyped } from "#cli/output/index.ts";
 import { announceRegistry } from "#features/registry/cli/announce-registry.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { messageOf } from "#node/runtime/docker/io.ts";

@@ -1,9 +1,5 @@
-import { UsageError } from "#cli/errors.ts";
-import { asTyped } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf, UsageError, withProgress } from "#cli/index.ts";
+import { asTyped } from "#cli/output/index.ts";
 import { DockerHost } from "./docker-host.ts";
 import { defaultName, removeFromKubeconfig, kubeconfigFlag, kubeconfigPathOf } from "./kubeconfig.ts";
 

@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { Writable } from "node:stream";
 import type Docker from "dockerode";
-import { UsageError } from "#cli/errors.ts";
+import { UsageError } from "#cli/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import {

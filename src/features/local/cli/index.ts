@@ -1,5 +1,5 @@
 /** `agent local`. Every run of `agent` loads this file, so it imports the code lazily. */
-import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
+import { type CommandEntry, defineCommand } from "#cli/index.ts";
 
 export const localCommands: readonly CommandEntry[] = [
   defineCommand("local", "clusters in Docker, without root").subcommands([

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { listedKubeconfig } from "#cli/connection/local-node.ts";
-import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
+import { listedKubeconfig } from "#cli/connection/index.ts";
+import { defineFlags, type OptionsOf } from "#cli/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { parseKubeconfig, withoutCluster } from "./plan.ts";
 

@@ -1,8 +1,5 @@
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { asTyped } from "#cli/output/text.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { asTyped, formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { DockerHost } from "./docker-host.ts";
 import { clusterLabel, fullNameOf } from "./plan.ts";
 

@@ -1,7 +1,7 @@
 /** The containers of a local cluster, and its entries in the user's kubeconfig (decision 0116). Pure. */
 import type { ContainerCreateOptions } from "dockerode";
 import { dumpYaml, parseYamlDocuments } from "#api/index.ts";
-import { UsageError } from "#cli/errors.ts";
+import { UsageError } from "#cli/index.ts";
 import { localPortsAnnotation, pathOnNode, sharedFoldersAnnotation } from "#features/compose/api/index.ts";
 import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 

@@ -1,6 +1,6 @@
 /** Mounts the OCI distribution API in the API server. Its clients, such as `docker push`, know nothing of Kubernetes. */
 import { ApiError, clusterImages } from "#api/index.ts";
-import { anonymous, type Handler, type MountedApi, type RequestContext } from "#apiserver/context.ts";
+import { anonymous, type Handler, type MountedApi, type RequestContext } from "#apiserver/index.ts";
 
 export const registryApi = (serve: MountedApi["serve"]): MountedApi => ({
   prefix: "/v2",

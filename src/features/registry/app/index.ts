@@ -1,11 +1,10 @@
 /** The registry on the API port, which receives images from `docker push` and `agent image load`. */
 import { existsSync } from "node:fs";
 import { createClient, type Transport } from "#api/client/index.ts";
-import { kubeletProcess, remoteImageCommands } from "#app/common/kubelet.ts";
-import { subprocesses } from "#app/common/subprocesses.ts";
-import { defineHostComponent, started, whileRunning } from "#app/components/component.ts";
-import { diskReservesOf } from "#app/config/data-directory/disk-reserves.ts";
-import { architecture } from "#app/config/version.ts";
+import { kubeletProcess, remoteImageCommands, subprocesses } from "#app/common/index.ts";
+import { defineHostComponent, started, whileRunning } from "#app/components/index.ts";
+import { architecture } from "#app/config/index.ts";
+import { diskReservesOf } from "#app/config/io.ts";
 import { registryApi } from "../apiserver/index.ts";
 import type { Registry } from "../server/entry.ts";
 

@@ -1,6 +1,6 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { dumpYaml, isReason } from "#api/index.ts";
-import type { Session } from "#cli/connection/session.ts";
+import type { Session } from "#cli/connection/index.ts";
 import { localRegistry } from "#node/runtime/images/index.ts";
 
 /**

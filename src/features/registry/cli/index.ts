@@ -1,5 +1,5 @@
 /** Subcommands of `agent image`. Every `agent` invocation loads this file, so imports are lazy. */
-import type { CommandEntry } from "#cli/program/syntax.ts";
+import type { CommandEntry } from "#cli/index.ts";
 
 export const registryImageCommands: readonly CommandEntry[] = [
   { name: "load", load: async () => (await import("./load.ts")).imageLoadCommand },

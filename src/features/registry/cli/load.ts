@@ -1,12 +1,8 @@
 import { existsSync } from "node:fs";
 import { askAgent, dataPaths } from "#app/index.ts";
-import { agentOf, resultOf, suggestDeploy, withFile } from "#cli/commands/node/image/local-images.ts";
-import { findDataDirectory, listedKubeconfig, writerOf } from "#cli/connection/local-node.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { dataDirFlag, defineCommand, kubeconfigFlags, type OptionsOf } from "#cli/program/syntax.ts";
-import { findKubeconfig } from "#cli/system/kubeconfig.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { agentOf, resultOf, suggestDeploy, withFile } from "#cli/commands/index.ts";
+import { findDataDirectory, findKubeconfig, listedKubeconfig, openSession, writerOf } from "#cli/connection/index.ts";
+import { dataDirFlag, defineCommand, type Io, kubeconfigFlags, type OptionsOf, withProgress } from "#cli/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { sendArchive } from "./send-archive.ts";
 

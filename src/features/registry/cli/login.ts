@@ -2,10 +2,8 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { ifAbsent, resourceReferences } from "#api/client/index.ts";
-import { openSession, type Session } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession, type Session } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { replaceFileSync, runProgram } from "#lib/base/io.ts";
 import { localRegistry } from "#node/runtime/images/index.ts";
 import { announceRegistry } from "./announce-registry.ts";

@@ -1,10 +1,7 @@
 import { resolve } from "node:path";
 import { askAgent } from "#app/index.ts";
-import { agentOf } from "#cli/commands/node/image/local-images.ts";
-import { UsageError } from "#cli/errors.ts";
-import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { agentOf } from "#cli/commands/index.ts";
+import { dataDirFlag, defineCommand, type Io, type OptionsOf, UsageError, withProgress } from "#cli/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { receiveFromSocket } from "#node/images/io.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";

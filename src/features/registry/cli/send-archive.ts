@@ -1,9 +1,7 @@
 /** Uploads the images in an archive to a server's registry, skipping layers that the registry already has. */
 import { ApiError } from "#api/index.ts";
-import type { Session } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import type { Session } from "#cli/connection/index.ts";
+import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { formatBytes, streamOf } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { imageNameHeader, manifestMediaTypes, type ParsedManifest, parseManifest } from "#node/runtime/images/index.ts";

@@ -14,7 +14,7 @@ import type { Clock } from "#lib/base/index.ts";
 import { makeDirectorySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
-import type { ImageCommands } from "#node/images/commands.ts";
+import type { ImageCommands } from "#node/images/index.ts";
 
 const tagSchema = v.object({
   /** Digest of the pushed manifest or index. */

@@ -8,9 +8,7 @@ import {
   pushedIndexesAnnotation,
 } from "#api/index.ts";
 import { type Clock, errorMessage, Semaphore } from "#lib/base/index.ts";
-import type { ImageCommands } from "#node/images/commands.ts";
-import { objectNameOf } from "#node/images/plan.ts";
-import { writeEntry } from "#node/images/write-entry.ts";
+import { type ImageCommands, objectNameOf, writeEntry } from "#node/images/index.ts";
 import {
   choosePlatform,
   type ImageManifest,

@@ -6,7 +6,7 @@
 import type { Client } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
 import { concatBytes, type DiskReserve, repeat, type World } from "#lib/base/index.ts";
-import type { ImageCommands } from "#node/images/commands.ts";
+import type { ImageCommands } from "#node/images/index.ts";
 import {
   digestPattern,
   fullName,

@@ -1,9 +1,8 @@
 /** The phases of a rotation that the nodes carry out: node keys, CAs and ServiceAccount tokens. */
 import { askAgent } from "#app/index.ts";
-import { awaitResult } from "#cli/changes/await-result.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatTable } from "#cli/output/table.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitResult } from "#cli/connection/index.ts";
+import { type Io, UsageError } from "#cli/index.ts";
+import { formatTable } from "#cli/output/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import type { RotationProgress } from "#cluster/credential-rotation/index.ts";
 import { findRunningBackup } from "#features/backup/cli/replace-password.ts";

@@ -1,6 +1,6 @@
 import type { Client } from "#api/client/index.ts";
 import type { AdminTarget } from "#app/index.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import type { Io } from "#cli/index.ts";
 
 /** What each part of the command works with. */
 export interface RotationContext {

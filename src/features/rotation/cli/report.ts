@@ -2,8 +2,7 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import { type UserCredential, usersPath } from "#api/kubun/index.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { oneLine } from "#cli/output/text.ts";
+import { formatTable, oneLine } from "#cli/output/index.ts";
 import { hasStorageCredentials, listTargetSecrets } from "#features/backup/cli/replace-password.ts";
 import { isIngressSecret } from "#features/ingress/app/certificates/replace-keys.ts";
 import { readJson } from "#lib/base/index.ts";

@@ -1,12 +1,15 @@
 import { askAgent, dataPaths } from "#app/index.ts";
-import { findDataDirectory } from "#cli/connection/local-node.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { findDataDirectory, openSession } from "#cli/connection/index.ts";
+import {
+  dataDirFlag,
+  defineCommand,
+  type Io,
+  isConfirmed,
+  type OptionsOf,
+  UsageError,
+  withProgress,
+} from "#cli/index.ts";
+import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { awaitClusterKeys, checkNodes, startRotation } from "./cluster-keys.ts";
 import type { RotationContext } from "./context.ts";

@@ -2,10 +2,9 @@
 import type { Client } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import { askAgent } from "#app/index.ts";
-import { awaitResult } from "#cli/changes/await-result.ts";
-import { awaitReencryption } from "#cli/commands/cluster/encryption/rotate.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { awaitReencryption } from "#cli/commands/index.ts";
+import { awaitResult } from "#cli/connection/index.ts";
+import { type Io, withProgress } from "#cli/index.ts";
 import type { RotationProgress } from "#cluster/credential-rotation/index.ts";
 import { passwordRotationStep } from "#features/backup/api/generations.ts";
 import { replaceBackupPassword } from "#features/backup/cli/replace-password.ts";

@@ -3,20 +3,18 @@ import { useMemo, useState } from "preact/hooks";
 import { type RevocationResult, shortCredentialId, type UserCredential, usersPath } from "#api/kubun/index.ts";
 import {
   Age,
+  ask,
   Button,
   Card,
+  type Column,
   Command,
   formatMoment,
   Notice,
   Page,
   Status,
-} from "#dashboard/browser/components/basics.tsx";
-import { ask } from "#dashboard/browser/components/dialogs.tsx";
-import { type Column, Table } from "#dashboard/browser/components/table.tsx";
-import { requestJson } from "#dashboard/browser/state/api.ts";
-import { useLoaded } from "#dashboard/browser/state/lists.ts";
-import { isPast } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
+  Table,
+} from "#dashboard/browser/components/index.ts";
+import { isPast, requestJson, t, useLoaded } from "#dashboard/browser/state/index.ts";
 
 export function Users() {
   const [result, setResult] = useState<RevocationResult>();

@@ -1,8 +1,6 @@
 import { parseHostPathId } from "#api/index.ts";
-import { checkNodeName } from "#cli/arguments/node-name.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand } from "#cli/program/syntax.ts";
+import { checkNodeName, openSession } from "#cli/connection/index.ts";
+import { defineCommand, UsageError } from "#cli/index.ts";
 import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import { escapeControls } from "#lib/base/index.ts";
 

@@ -1,8 +1,5 @@
-import { openSession } from "#cli/connection/session.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf, withProgress } from "#cli/index.ts";
 import { findUnknown, survey } from "./folders.ts";
 
 const syntax = defineCommand("delete <node/folder>", "delete a directory that belongs to no volume")

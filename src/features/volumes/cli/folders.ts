@@ -1,7 +1,7 @@
 /** The directories that hold local volumes, and those that belong to no volume. */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/index.ts";
-import { UsageError } from "#cli/errors.ts";
+import { UsageError } from "#cli/index.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { directoryIdOf, surveyLocalVolumes, type UnknownFolder, type VolumeSurvey } from "../problems/survey.ts";

@@ -1,5 +1,5 @@
 /** The subcommands of `agent volume`. Every run of `agent` loads this file, so it imports the code lazily. */
-import type { CommandEntry } from "#cli/program/syntax.ts";
+import type { CommandEntry } from "#cli/index.ts";
 
 export const volumeListCommands: readonly CommandEntry[] = [
   { name: "list", load: async () => (await import("./list.ts")).volumeListCommand },

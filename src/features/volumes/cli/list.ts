@@ -1,13 +1,11 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { formatAge, hostPathId, storageBytes } from "#api/index.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { formatTable } from "#cli/output/table.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { backupRules, isInFuture } from "#features/backup/api/index.ts";
-import { formatBytes } from "#lib/base/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
+import { formatBytes } from "#lib/base/index.ts";
 import { type ListedFolder, listLocalFolders } from "../problems/survey.ts";
 import { readVolumes } from "./folders.ts";
 

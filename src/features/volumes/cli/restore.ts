@@ -10,21 +10,16 @@ import {
   localFolderOf,
   localNodeOf,
   type LocalVolumeLocation,
+  locationPatchOf,
   mustRestartFor,
   newFolderOf,
   newLocalVolume,
-  locationPatchOf,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
-import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
-import { localVolumeOf } from "#cli/commands/cluster/volume/local-volume.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { localVolumeOf } from "#cli/commands/index.ts";
+import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf, UsageError } from "#cli/index.ts";
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
 import { restoreSource } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";

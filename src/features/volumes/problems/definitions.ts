@@ -1,6 +1,5 @@
 /** Declares the problems of local volumes. `src/api/problems/README.md` explains how to add a problem. */
-import { nodeDown, type ProblemDefinition } from "#api/problems/definition.ts";
-import type { ProblemReport } from "#api/problems/problem.ts";
+import { nodeDown, type ProblemDefinition, type ProblemReport } from "#api/problems/index.ts";
 
 export type VolumeFinding = ProblemReport<keyof typeof volumeProblemDefinitions>;
 

@@ -1,5 +1,5 @@
 /** The Korean texts of the problems of local volumes. */
-import type { ProblemText } from "#api/problems/definition.ts";
+import type { ProblemText } from "#api/problems/index.ts";
 import type { volumeProblemDefinitions } from "./definitions.ts";
 
 export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDefinitions, ProblemText>> = {

@@ -1,9 +1,7 @@
 /** Rules for local volumes: missing or unreachable files, files without a volume, and failed moves. */
-import { inventoryFoldersMax } from "#api/bundled/local-volume-inventory.ts";
-import { localAnnotations, localVolumeDriver } from "#api/kinds/storage/local-volumes.ts";
-import { isConditionTrue } from "#api/meta/conditions.ts";
-import { formatAge } from "#api/meta/time.ts";
-import { commandFor, described, type ProblemObject, type RuleContext } from "#api/problems/problem.ts";
+import { inventoryFoldersMax } from "#api/bundled/index.ts";
+import { formatAge, isConditionTrue, localAnnotations, localVolumeDriver } from "#api/index.ts";
+import { commandFor, described, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import type { VolumeFinding } from "./definitions.ts";
 import { directoryIdOf, type SurveyedVolume, surveyLocalVolumes } from "./survey.ts";

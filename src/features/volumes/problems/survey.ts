@@ -1,14 +1,13 @@
 /** Compares the local PersistentVolumes with the directories that exist on the nodes. */
-import type { LocalFolder } from "#api/bundled/index.ts";
-import { hasMoveEnded } from "#api/bundled/volume-move.ts";
+import { hasMoveEnded, type LocalFolder } from "#api/bundled/index.ts";
 import {
+  findCondition,
   isLocalVolume,
   isLocalVolumeUsed,
   localAnnotations,
   localFolderOf,
   localNodeOf,
-} from "#api/kinds/storage/local-volumes.ts";
-import { findCondition } from "#api/meta/conditions.ts";
+} from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
 import { hasRestoreEnded, newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";

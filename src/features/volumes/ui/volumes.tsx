@@ -3,19 +3,13 @@
  * list`.
  */
 import { useMemo } from "preact/hooks";
-import { Age, Button, ObjectLink, Page, Status } from "#dashboard/browser/components/basics.tsx";
-import { ask } from "#dashboard/browser/components/dialogs.tsx";
-import { type Column, Table } from "#dashboard/browser/components/table.tsx";
-import { request } from "#dashboard/browser/state/api.ts";
-import { useList } from "#dashboard/browser/state/lists.ts";
-import { isPast } from "#dashboard/browser/state/navigation.ts";
-import { t } from "#dashboard/browser/state/preferences.ts";
-import { amountOf } from "#dashboard/model/format.ts";
-import type { Tone } from "#dashboard/model/summaries.ts";
-import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
-import { formatBinaryBytes } from "#lib/base/index.ts";
-import { backupSources, type BackupState } from "#features/backup/problems/index.ts";
 import { coreSources } from "#api/problems/index.ts";
+import { Age, ask, Button, type Column, ObjectLink, Page, Status, Table } from "#dashboard/browser/components/index.ts";
+import { isPast, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { amountOf, type Tone } from "#dashboard/model/index.ts";
+import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
+import { backupSources, type BackupState } from "#features/backup/problems/index.ts";
+import { formatBinaryBytes } from "#lib/base/index.ts";
 import { type ListedFolder, listLocalFolders } from "../problems/survey.ts";
 
 const sources = { ...coreSources, ...backupSources };

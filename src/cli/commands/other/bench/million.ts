@@ -1,8 +1,8 @@
+import type { ControlPlaneComposition } from "#app/index.ts";
 import { isDataFormat } from "#cli/output/format.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { lineCharts, type MillionFigures, reportMillion, runMillion } from "#lab/bench/index.ts";
-import type { ControlPlaneComposition } from "#app/index.ts";
 import {
   barWidth,
   controlPlaneFlags,

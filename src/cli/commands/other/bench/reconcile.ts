@@ -1,7 +1,7 @@
+import type { ControlPlaneComposition } from "#app/index.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { reportReconcile, runReconcile } from "#lab/bench/index.ts";
-import type { ControlPlaneComposition } from "#app/index.ts";
 import {
   controlPlaneFlags,
   controlPlaneOf,

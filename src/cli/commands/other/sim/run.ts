@@ -5,6 +5,7 @@ import { UsageError } from "#cli/errors.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
+import type { SimulationComposition } from "#lab/library/index.ts";
 import {
   type RunEnvironment,
   runSimulations,
@@ -13,7 +14,6 @@ import {
   type SimulationRun,
   type Simulator,
 } from "#lab/sim/index.ts";
-import type { SimulationComposition } from "#lab/library/index.ts";
 
 const syntax = defineCommand(
   "run",

@@ -1,6 +1,6 @@
 /** Lists the addresses at which clients outside the cluster reach a service. */
 import type { Service } from "#api/types/core.v1.ts";
-import { templateOf } from "#dashboard/model/summaries.ts";
+import { templateOf } from "#dashboard/model/index.ts";
 import type { Part } from "./applications.ts";
 
 export interface Address {

@@ -3,17 +3,17 @@ import { managedBy } from "#api/application/index.ts";
 import { controllerOf, findCondition, type KubeObject, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { sortedBy } from "#dashboard/model/filter.ts";
-import type { Resource } from "#dashboard/model/resources.ts";
 import {
+  type Resource,
+  routesOf,
+  sortedBy,
   templateOf,
   type Tone,
   type Workload,
   workloadOfPod,
   type WorkloadState,
   workloadSummary,
-} from "#dashboard/model/summaries.ts";
-import { routesOf } from "#dashboard/model/topology.ts";
+} from "#dashboard/model/index.ts";
 import { composeLabels, serviceOf } from "#features/compose/api/index.ts";
 import { containerStateOf } from "#features/compose/api/run/container-state.ts";
 

@@ -11,7 +11,7 @@ import {
   serverLabel,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { hasEnded, nodeState, podState, type Tone } from "#dashboard/model/summaries.ts";
+import { hasEnded, nodeState, podState, type Tone } from "#dashboard/model/index.ts";
 import { failoverAfterMs, newestCopies } from "#features/backup/api/backups.ts";
 import type { Part } from "./applications.ts";
 import { claimNamesIn, findClaim, hostPathsOf, type Infrastructure } from "./volumes.ts";

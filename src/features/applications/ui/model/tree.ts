@@ -2,7 +2,7 @@
 import { allPortsAnnotation, isControlledBy } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
-import { podState, type Tone } from "#dashboard/model/summaries.ts";
+import { podState, type Tone } from "#dashboard/model/index.ts";
 import type { Part } from "./applications.ts";
 
 export interface Branch {

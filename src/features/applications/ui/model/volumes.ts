@@ -1,7 +1,7 @@
 /** Lists an application's persistent data, with the newest backup of each volume. */
 import { hostMountsOf, isInDirectory, isLocalVolume, localNodeOf } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, PodSpec } from "#api/types/core.v1.ts";
-import { templateOf } from "#dashboard/model/summaries.ts";
+import { templateOf } from "#dashboard/model/index.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
 import { newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";

@@ -1,6 +1,6 @@
 /** The BackupRule kind, which includes a volume or host path in backups or excludes it (decision 0147). */
-import { defineOwnKind, described, object } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { defineOwnKind, described, object } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 
 export interface BackupRule extends KubeObject {
   readonly spec: {

@@ -2,8 +2,8 @@
  * The Backup and BackupSchedule kinds. A backup saves the store, its encryption keys, the loaded images and all local
  * volumes in restic repositories.
  */
-import { count, defineOwnKind, described, listOf, object, text } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { count, defineOwnKind, described, listOf, object, text } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 export interface BackupTarget {

@@ -1,6 +1,6 @@
 /** The Restore kind, which restores part of a Backup into the running cluster. */
-import { defineOwnKind, described, immutable, listOf, object, text } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { defineOwnKind, described, immutable, listOf, object, text } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 
 export interface Restore extends KubeObject {
   readonly spec: {

@@ -1,7 +1,7 @@
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { hostPathOfVolume, isBoundTo } from "#api/index.ts";
-import { openSession } from "#cli/connection/session.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import type { Io } from "#cli/index.ts";
 import { sourceIdOf } from "../volume/rules.ts";
 import { restoreClaim } from "./claim.ts";
 import { restoreToHostPath } from "./host-path.ts";

@@ -2,13 +2,9 @@
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { controllerOf, groupOf, isConditionTrue, keyOf, localNodeOf, mustRestartFor, usesVolume } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
-import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
-import { localVolumeOf } from "#cli/commands/cluster/volume/local-volume.ts";
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { localVolumeOf } from "#cli/commands/index.ts";
+import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
+import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";

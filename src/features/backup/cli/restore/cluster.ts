@@ -12,24 +12,19 @@ import {
   resolveConfig,
   restoreNode,
 } from "#app/index.ts";
-import { restoredAccessWarning } from "#cli/commands/cluster/exposure-warnings.ts";
-import { askAboutNodes, describeNodes, formatNodes } from "#cli/commands/cluster/other-nodes.ts";
-import { installNode } from "#cli/commands/node/install.ts";
-import { up } from "#cli/commands/node/up.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { oneLine } from "#cli/output/text.ts";
-import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
+import { askAboutNodes, describeNodes, formatNodes, restoredAccessWarning } from "#cli/commands/index.ts";
+import { installNode, up } from "#cli/commands/node/index.ts";
+import { type Io, UsageError, withProgress } from "#cli/index.ts";
+import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import {
   type Backup,
   isInFuture,
   repositoryHostOf,
-  targetOnNode,
   type SavedVolume,
   shellWord,
   snapshotContents,
   tagOf,
+  targetOnNode,
 } from "#features/backup/api/index.ts";
 import { openLocation, readClusterSnapshot, writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { stateFiles, writePendingRestore } from "../../app/pending-restore.ts";

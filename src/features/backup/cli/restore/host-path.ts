@@ -15,11 +15,8 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
-import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
-import { UsageError } from "#cli/errors.ts";
-import { isConfirmed } from "#cli/terminal/confirm.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitStoppedPods, checkNodeIsReady } from "#cli/connection/index.ts";
+import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";

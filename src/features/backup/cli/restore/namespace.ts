@@ -1,7 +1,6 @@
 /** `agent backup restore -n`: restores one namespace into the running cluster. */
-import { openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { openSession } from "#cli/connection/index.ts";
+import { type Io, UsageError } from "#cli/index.ts";
 import { isCopyLost } from "../../api/backups.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import { chooseBackup, describeBackup, followRestore, type PartOptions, reportRestores, runRestore } from "./run.ts";

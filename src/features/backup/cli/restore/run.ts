@@ -1,12 +1,9 @@
 /** Steps shared by all restores into a running cluster: choose the backup, run the Restore and report the result. */
 import type { Client } from "#api/client/index.ts";
 import { formatAge } from "#api/index.ts";
-import { awaitObject } from "#cli/changes/await-object.ts";
-import type { ConnectionOptions } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import { oneLine } from "#cli/output/text.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import { awaitObject, type ConnectionOptions } from "#cli/connection/index.ts";
+import { type Io, UsageError } from "#cli/index.ts";
+import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { endedBackups, hasRestoreEnded, isBackupDamaged, isOmission, timeOfBackup } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";

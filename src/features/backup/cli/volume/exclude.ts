@@ -1,4 +1,4 @@
-import { defineCommand } from "#cli/program/syntax.ts";
+import { defineCommand } from "#cli/index.ts";
 import { decideBackup } from "./rules.ts";
 
 export const volumeExcludeCommand = defineCommand(

@@ -3,12 +3,15 @@ import { resolve } from "node:path";
 import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { hostPathId, isSystemPath, parseHostPathId } from "#api/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
-import { checkNodeName } from "#cli/arguments/node-name.ts";
-import { findDataDirectory, type LocalNodeOptions } from "#cli/connection/local-node.ts";
-import { type ConnectionOptions, openSession } from "#cli/connection/session.ts";
-import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
-import type { Io } from "#cli/terminal/io.ts";
+import {
+  checkNodeName,
+  type ConnectionOptions,
+  findDataDirectory,
+  type LocalNodeOptions,
+  openSession,
+} from "#cli/connection/index.ts";
+import { type Io, UsageError } from "#cli/index.ts";
+import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { isWithin } from "#lib/base/index.ts";
 import {
   type BackupRule,

@@ -3,8 +3,7 @@
  * concurrently.
  */
 import { formatTime } from "#api/index.ts";
-import { type ControllerDescriptor, watch } from "#control/controllers/controller.ts";
-import { deleteObject } from "#control/controllers/shared/writes.ts";
+import { type ControllerDescriptor, deleteObject, watch } from "#control/controllers/public.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { compareBackups, hasBackupEnded, isVerificationPending } from "../../api/backups.ts";
 import { generationOf } from "../../api/generations.ts";

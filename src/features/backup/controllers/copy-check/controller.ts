@@ -4,8 +4,7 @@
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isNodeReady } from "#api/index.ts";
-import { type ControllerDescriptor, watch, watchChanges } from "#control/controllers/controller.ts";
-import { createIfAbsent } from "#control/controllers/shared/writes.ts";
+import { type ControllerDescriptor, createIfAbsent, watch, watchChanges } from "#control/controllers/public.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
 import { endedBackups, hasBackupEnded, sequenceOf } from "../../api/backups.ts";
 import { generationOf } from "../../api/generations.ts";

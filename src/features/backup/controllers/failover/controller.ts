@@ -15,8 +15,7 @@ import {
 } from "#api/index.ts";
 import { keepsPods } from "#api/kubun/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { defineController, watchChanges } from "#control/controllers/controller.ts";
-import { createIfAbsent } from "#control/controllers/shared/writes.ts";
+import { createIfAbsent, defineController, watchChanges } from "#control/controllers/public.ts";
 import { failoverAfterMs, hasRestoreEnded, newestBackupOf } from "../../api/backups.ts";
 import { backups } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";

@@ -1,8 +1,7 @@
 /** Runs Restores, retries them after errors, and decides when to give up. */
 import { ifFound } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
-import { defineController } from "#control/controllers/controller.ts";
-import { deleteObject, writeStatus } from "#control/controllers/shared/writes.ts";
+import { defineController, deleteObject, writeStatus } from "#control/controllers/public.ts";
 import { errorMessage, pollDelayMs } from "#lib/base/index.ts";
 import { hasBackupEnded, hasRestoreEnded, hasUnseenWarnings, snapshotContents } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";

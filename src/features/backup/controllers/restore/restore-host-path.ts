@@ -20,7 +20,7 @@ import {
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
-import { createIfAbsent, deleteObject } from "#control/controllers/shared/writes.ts";
+import { createIfAbsent, deleteObject } from "#control/controllers/public.ts";
 import { errorMessage, isWithin } from "#lib/base/index.ts";
 import { hasChangedNamespace, newBackupRule, shellWord } from "../../api/backup-sources.ts";
 import type { HostPathJob, HostPathOutcome } from "../../api/backups.ts";

@@ -8,7 +8,7 @@ import {
 } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { createIfAbsent } from "#control/controllers/shared/writes.ts";
+import { createIfAbsent } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
 import { omissionOf, snapshotContents } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";

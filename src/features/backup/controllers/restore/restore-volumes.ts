@@ -19,17 +19,15 @@ import {
   localAnnotations,
   localFolderOf,
   localNodeOf,
+  locationPatchOf,
   mustRestartFor,
   newFolderOf,
   newLocalVolume,
-  locationPatchOf,
   storageBytes,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
-import { removeFromNode } from "#control/controllers/local-volumes/node-disks.ts";
-import { deleteObject } from "#control/controllers/shared/writes.ts";
+import { type ChooseNodeForVolumes, deleteObject, removeFromNode } from "#control/controllers/public.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import type { RestoreJob } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";

@@ -1,8 +1,7 @@
 /** Reconciles BackupSchedules by applying the decisions of `plan.ts`. */
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
-import { defineController, watch } from "#control/controllers/controller.ts";
-import { createIfAbsent, unlessChanged, writeStatus } from "#control/controllers/shared/writes.ts";
+import { createIfAbsent, defineController, unlessChanged, watch, writeStatus } from "#control/controllers/public.ts";
 import { hasRestoreEnded, newBackupName } from "../../api/backups.ts";
 import type { BackupSchedule } from "../../api/index.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";

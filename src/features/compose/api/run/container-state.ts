@@ -1,6 +1,6 @@
 /** Maps a pod's container status to the state that Docker would report. Pure. */
 import { containerOptionsOf, findCondition, isConditionTrue, parseTime, staysDown } from "#api/index.ts";
-import { lastSeen } from "#api/problems/problem.ts";
+import { lastSeen } from "#api/problems/index.ts";
 import type { ContainerStatus, Event, Pod } from "#api/types/core.v1.ts";
 
 export type ContainerState =

@@ -2,8 +2,8 @@
 import { existsSync, statfsSync, statSync, type StatsFs } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { ok, type CheckOutcome } from "#app/checks/check-result.ts";
-import { dataPaths } from "#app/config/data-directory/paths.ts";
+import { type CheckOutcome, ok } from "#app/checks/index.ts";
+import { dataPaths } from "#app/config/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { diskWarningOf, type Threshold } from "#node/kubelet/eviction/index.ts";
 

@@ -1,6 +1,6 @@
 /** Verifies the image layers of the running node. */
-import { askAgent } from "#app/admin-socket/client.ts";
-import { orElse, skipped, type CheckOutcome } from "#app/checks/check-result.ts";
+import { type CheckOutcome, orElse, skipped } from "#app/checks/index.ts";
+import { askAgent } from "#app/index.ts";
 
 const namesMax = 5;
 

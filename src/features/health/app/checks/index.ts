@@ -4,25 +4,16 @@
  */
 import { request } from "node:https";
 import type { Node } from "#api/types/core.v1.ts";
-import { askAgent } from "#app/admin-socket/client.ts";
-import {
-  type CheckResult,
-  checkResultOf,
-  ok,
-  runChecks,
-  skipped,
-  type CheckOutcome,
-} from "#app/checks/check-result.ts";
-import { type NodeFile, readNodeFile } from "#app/config/data-directory/node-file.ts";
-import { dataPaths } from "#app/config/data-directory/paths.ts";
-import { peerAddress } from "#app/config/flags/read-flag.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
+import { type CheckOutcome, type CheckResult, checkResultOf, ok, runChecks, skipped } from "#app/checks/index.ts";
+import { dataPaths, type NodeConfig, peerAddress } from "#app/config/index.ts";
+import { type NodeFile, readNodeFile } from "#app/config/io.ts";
+import { askAgent } from "#app/index.ts";
 import { neighborsOf } from "#node/network/index.ts";
 import { checkImages } from "./images.ts";
 import { machineChecks } from "./machine.ts";
 import { checkEndpoints, type Endpoint, kubeletEndpointsOf } from "./peers.ts";
 
-export { checkResultOf } from "#app/checks/check-result.ts";
+export { checkResultOf } from "#app/checks/index.ts";
 
 /**
  * Checks the machine, before a start or while a node is running. `peer` is the `HOST[:PORT]` that it will join through.

@@ -3,16 +3,17 @@ import { Resolver } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
 import { release, totalmem } from "node:os";
 import { join } from "node:path";
-import { type Check, ok, orElse, skipped, type CheckOutcome } from "#app/checks/check-result.ts";
-import { findFirewallCommand } from "#app/checks/firewall.ts";
-import { containerdSocket, dataPaths } from "#app/config/data-directory/paths.ts";
-import { findDetachedProcesses } from "#app/config/data-directory/sockets-file.ts";
-import { bindAddress, clusterFamilies } from "#app/config/network/addresses.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
-import { checkPort, type PortCheck } from "#app/preflight/check-port.ts";
-import { findListener } from "#app/preflight/port-owner.ts";
-import { portsOf, usesDataplane } from "#app/preflight/preflight.ts";
-import { findRangeClashes } from "#app/preflight/range-clashes.ts";
+import { type Check, type CheckOutcome, findFirewallCommand, ok, orElse, skipped } from "#app/checks/index.ts";
+import { bindAddress, clusterFamilies, containerdSocket, dataPaths, type NodeConfig } from "#app/config/index.ts";
+import { findDetachedProcesses } from "#app/config/io.ts";
+import {
+  checkPort,
+  findListener,
+  findRangeClashes,
+  type PortCheck,
+  portsOf,
+  usesDataplane,
+} from "#app/preflight/index.ts";
 import { installAdvice } from "#features/backup/restic/index.ts";
 import { findRestic } from "#features/backup/restic/io.ts";
 import { errorMessage, lookupTable } from "#lib/base/index.ts";

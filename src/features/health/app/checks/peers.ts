@@ -1,8 +1,7 @@
 /** Checks that this node can connect to the other nodes. */
 import { kubeletOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { orElse, type CheckOutcome } from "#app/checks/check-result.ts";
-import { tryConnect } from "#app/checks/try-connect.ts";
+import { type CheckOutcome, orElse, tryConnect } from "#app/checks/index.ts";
 import type { Route } from "#cluster/reverse-tunnel/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 

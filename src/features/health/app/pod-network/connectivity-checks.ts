@@ -6,13 +6,9 @@ import { findCondition, internalAddressOf, isConditionTrue } from "#api/index.ts
 import { componentConditionOf, isRemote, probeComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type CheckResult, checkResultOf, ok } from "#app/checks/check-result.ts";
-import type { DataPaths } from "#app/config/data-directory/paths.ts";
-import { hasDns } from "#app/config/features.ts";
-import type { Addresses } from "#app/config/network/addresses.ts";
-import type { NodeConfig } from "#app/config/node-config.ts";
-import { isClosed } from "#app/subprocesses/kubelet/path-reports.ts";
-import type { PeerRoutes } from "#app/subprocesses/kubelet/peer-routes.ts";
+import { type CheckResult, checkResultOf, ok } from "#app/checks/index.ts";
+import { type Addresses, type DataPaths, hasDns, type NodeConfig } from "#app/config/index.ts";
+import { isClosed, type PeerRoutes } from "#app/subprocesses/kubelet/index.ts";
 import { probeHost } from "#features/ingress/api/routing/index.ts";
 import { type IngressPort, proofFor, readIngressState } from "#features/ingress/app/state-socket.ts";
 import { addressAt, cidrsOf, familyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";

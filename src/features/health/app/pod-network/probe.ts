@@ -1,12 +1,10 @@
 /** Tests pod connectivity every few seconds, and reports persistent failures as component health. */
 import { probeComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import type { CheckResult } from "#app/checks/check-result.ts";
-import { defineComponent, started, whileRunning } from "#app/components/component.ts";
-import { hasBuiltInNetwork } from "#app/config/features.ts";
-import { allNodes, peerRoutes } from "#app/subprocesses/kubelet/network.ts";
-import { containerRuntime } from "#app/subprocesses/kubelet/runtime.ts";
-import { kubeletSetup } from "#app/subprocesses/kubelet/setup.ts";
+import type { CheckResult } from "#app/checks/index.ts";
+import { defineComponent, started, whileRunning } from "#app/components/index.ts";
+import { hasBuiltInNetwork } from "#app/config/index.ts";
+import { allNodes, containerRuntime, kubeletSetup, peerRoutes } from "#app/subprocesses/kubelet/index.ts";
 import { equalJson, errorMessage, repeat } from "#lib/base/index.ts";
 import { countFailures, neighborsOf, persistentFailures } from "#node/network/index.ts";
 import { asCheckResults, asPeer, type Outcome, type Peer, runConnectivityChecks } from "./connectivity-checks.ts";

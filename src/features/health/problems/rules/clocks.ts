@@ -1,8 +1,6 @@
 /** Detects clock skew between nodes by comparing the renew times of their Leases. */
-import { isConditionTrue } from "#api/meta/conditions.ts";
-import { formatHumanDuration, parseTime } from "#api/meta/time.ts";
-import type { RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+import { formatHumanDuration, isConditionTrue, parseTime } from "#api/index.ts";
+import type { CoreState, RuleContext } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 /** Beyond this, nodes reject each other's new certificates and tokens. */

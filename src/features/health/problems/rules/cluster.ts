@@ -1,10 +1,7 @@
 /** Rules for the store, nodes, certificates, scheduled snapshots and extension API servers. */
-import { isShutDown, rebootMsMax } from "#api/kubun/node-shutdown.ts";
-import { keepsPods } from "#api/kubun/nodes.ts";
-import { awaitedAs } from "#api/kubun/nodes.ts";
-import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
-import { described, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState, LocalState } from "#api/problems/state.ts";
+import { findCondition, isConditionTrue } from "#api/index.ts";
+import { awaitedAs, isShutDown, keepsPods, rebootMsMax } from "#api/kubun/index.ts";
+import { type CoreState, described, type LocalState, type RuleContext } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 

@@ -5,9 +5,8 @@ import {
   foreignRequests,
   networkStatusAnnotation,
   parseBandwidth,
-} from "#api/kubun/foreign-requests.ts";
-import { described, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+} from "#api/kubun/index.ts";
+import { type CoreState, described, type RuleContext } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 

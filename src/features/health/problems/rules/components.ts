@@ -1,8 +1,12 @@
 /** Problems that nodes report about their own components. */
-import { componentConditionOf, componentConditionPrefix, parseDiagnoses } from "#api/kubun/node-health.ts";
-import { findCondition } from "#api/meta/conditions.ts";
-import { type ComponentProblem, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
-import type { CoreState, LocalState } from "#api/problems/state.ts";
+import { findCondition } from "#api/index.ts";
+import { componentConditionOf, componentConditionPrefix, parseDiagnoses } from "#api/kubun/index.ts";
+import {
+  type ComponentProblem,
+  componentProblemDefinitions,
+  type CoreState,
+  type LocalState,
+} from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 

@@ -2,19 +2,18 @@
  * Rules for workloads that are blocked until an unreachable node is marked out of service, and for nodes that recovered
  * but still have that taint.
  */
-import { isPinned } from "#api/kinds/core/v1/pod/pinned.ts";
 import {
+  controllerOf,
+  findCondition,
+  isConditionTrue,
   isFenceable,
+  isPinned,
   outOfServiceTaint,
   singleWriterVolumesOf,
   type VolumeLookup,
-} from "#api/kinds/storage/single-writer.ts";
-import { isShutDown } from "#api/kubun/node-shutdown.ts";
-import { keepsPods } from "#api/kubun/nodes.ts";
-import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
-import { controllerOf } from "#api/meta/owners.ts";
-import { objectOf, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+} from "#api/index.ts";
+import { isShutDown, keepsPods } from "#api/kubun/index.ts";
+import { type CoreState, objectOf, type RuleContext } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 import { workloadOf } from "./workloads.ts";

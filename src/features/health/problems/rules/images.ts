@@ -1,8 +1,14 @@
 /** Rules for loaded images that have too few copies. */
-import type { ClusterImage } from "#api/bundled/cluster-image.ts";
-import { holdsImage, imageKey, imageReportOf, loadedAtAnnotation, copyBlockerOf } from "#api/bundled/image-report.ts";
-import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
-import { described, objectOf, type RuleContext } from "#api/problems/problem.ts";
+import {
+  type ClusterImage,
+  copyBlockerOf,
+  holdsImage,
+  imageKey,
+  imageReportOf,
+  loadedAtAnnotation,
+} from "#api/bundled/index.ts";
+import { findCondition, isConditionTrue } from "#api/index.ts";
+import { described, objectOf, type RuleContext } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Restore } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";

@@ -1,9 +1,7 @@
 /** Rules for Services. A Service whose pods are unready is not reported, because the pod problem covers it. */
-import { backendsOf } from "#api/kinds/networking/v1/ingress-backends.ts";
-import { metricsRequestOf } from "#api/kubun/measured-components.ts";
-import { uncheckedServerPathsOf } from "#api/kubun/server-paths.ts";
-import { described, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+import { backendsOf } from "#api/index.ts";
+import { metricsRequestOf, uncheckedServerPathsOf } from "#api/kubun/index.ts";
+import { type CoreState, described, type RuleContext } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";

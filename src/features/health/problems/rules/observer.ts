@@ -1,7 +1,7 @@
 /**
  * Rules for failures that prevent the client from observing the cluster. An unknown state does not count as healthy.
  */
-import type { LocalState } from "#api/problems/state.ts";
+import type { LocalState } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 export function* observerProblems({ localNode, apiFailure, unread = [] }: LocalState): Iterable<HealthFinding> {

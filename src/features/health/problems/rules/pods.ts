@@ -2,13 +2,18 @@
  * Rules for pods. Each pod has at most one cause, and a workload's pods with the same cause are merged into one
  * problem.
  */
-import { containerOptionsOf, imageInspected, staysDown } from "#api/kinds/core/v1/pod/container-options.ts";
-import { pinnedByAnnotation } from "#api/kinds/core/v1/pod/pinned.ts";
-import { usesVolume } from "#api/kinds/storage/local-volumes.ts";
-import { shutdownReason } from "#api/kubun/node-shutdown.ts";
-import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
-import { controllerOf } from "#api/meta/owners.ts";
-import { commandFor, lastSeen, objectOf, type ProblemObject, type RuleContext } from "#api/problems/problem.ts";
+import {
+  containerOptionsOf,
+  controllerOf,
+  findCondition,
+  imageInspected,
+  isConditionTrue,
+  pinnedByAnnotation,
+  staysDown,
+  usesVolume,
+} from "#api/index.ts";
+import { shutdownReason } from "#api/kubun/index.ts";
+import { commandFor, lastSeen, objectOf, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
 import type { ContainerStatus, Node, Pod } from "#api/types/core.v1.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { unavailableVolumes } from "#features/volumes/problems/rules.ts";

@@ -1,8 +1,6 @@
 /** Rules for PersistentVolumeClaims, released volumes and objects that are stuck terminating. */
-import { isLocalVolume, localNodeOf } from "#api/kinds/storage/local-volumes.ts";
-import type { KubeObject } from "#api/meta/object.ts";
-import { described, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+import { isLocalVolume, type KubeObject, localNodeOf } from "#api/index.ts";
+import { type CoreState, described, type RuleContext } from "#api/problems/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 

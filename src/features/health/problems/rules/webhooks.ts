@@ -1,7 +1,6 @@
 /** Admission webhooks that cannot be called, and so block requests. Webhooks with a URL are not checked. */
-import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
-import { objectOf, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+import { findCondition, isConditionTrue } from "#api/index.ts";
+import { type CoreState, objectOf, type RuleContext } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 export function* webhookProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {

@@ -1,8 +1,13 @@
 /** Rules for workload problems that are not visible in their pods. */
-import { findCondition } from "#api/meta/conditions.ts";
-import { controllerOf } from "#api/meta/owners.ts";
-import { commandFor, described, objectOf, type ProblemObject, type RuleContext } from "#api/problems/problem.ts";
-import type { CoreState } from "#api/problems/state.ts";
+import { controllerOf, findCondition } from "#api/index.ts";
+import {
+  commandFor,
+  type CoreState,
+  described,
+  objectOf,
+  type ProblemObject,
+  type RuleContext,
+} from "#api/problems/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";

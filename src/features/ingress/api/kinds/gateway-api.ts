@@ -1,10 +1,9 @@
 /** Gateway API types, limited to the fields that kubun uses. */
-import text from "./gateway-api.jsonl" with { type: "text" };
-import { placeholderAnnotation } from "#api/kinds/apiextensions/v1/placeholder.ts";
-import { gatewayGroup } from "#api/kubun/feature-names.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { type KubeObject, placeholderAnnotation } from "#api/index.ts";
+import { gatewayGroup } from "#api/kubun/index.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import type { Condition, LabelSelector } from "#api/types/meta.v1.ts";
+import text from "./gateway-api.jsonl" with { type: "text" };
 
 export interface GatewayClass extends KubeObject {
   readonly spec: { readonly controllerName: string };

@@ -1,6 +1,6 @@
 /** The HostClaim kind, which records the namespace that owns a host name, for both Ingresses and Gateways. */
-import { defineOwnKind, described, listOf, object, text } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { defineOwnKind, described, listOf, object, text } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 
 /** See the schema below for field descriptions. */
 export interface HostClaim extends KubeObject {

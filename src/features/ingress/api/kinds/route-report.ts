@@ -2,8 +2,8 @@
  * The RouteReport kind, which reports how the HTTP proxy handles an Ingress, a Gateway or a route. It exists because an
  * Ingress has no status conditions.
  */
-import { defineOwnKind, described, listOf, object, text } from "#api/bundled/own-kind.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import { defineOwnKind, described, listOf, object, text } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 
 /** See the schema below for field descriptions. */
 export interface RouteReport extends KubeObject {

@@ -4,9 +4,9 @@
  */
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { configurationKind, ConfigurationFileError } from "#api/crd/index.ts";
-import { ConfigError } from "#app/config/config-error.ts";
-import { readYamlMap } from "#app/config/user-files/config-file.ts";
+import { ConfigurationFileError, configurationKind } from "#api/crd/index.ts";
+import { ConfigError } from "#app/config/index.ts";
+import { readYamlMap } from "#app/config/io.ts";
 import { canonicalDomain, errorMessage, splitHostPort } from "#lib/base/index.ts";
 import { tsigAlgorithms, type TsigKey } from "../../acme/io.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect as connectTcp } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { connect } from "node:tls";
-import type { NodeConfig } from "#app/config/node-config.ts";
+import type { NodeConfig } from "#app/config/index.ts";
 import { challengePath } from "../../acme/index.ts";
 import type { ChallengeRequest } from "../../controllers/ingress/host-certificates.ts";
 

@@ -3,14 +3,19 @@ import { type ResourceReference, resourceReferences } from "#api/client/index.ts
 import { addressPools, formatTime, isReason } from "#api/index.ts";
 import { gatewayGroup, ownClassName } from "#api/kubun/index.ts";
 import {
+  addressesOf,
   catchUpMs,
+  concernsAddresses,
   type ControllerDescriptor,
+  createIfAbsent,
   eventPermission,
+  isEligible,
+  keepPlaceholders,
+  placeholderPermission,
   watchChanges,
-} from "#control/controllers/controller.ts";
-import { addressesOf, concernsAddresses, isEligible } from "#control/controllers/load-balancer/node-addresses.ts";
-import { keepPlaceholders, placeholderPermission } from "#control/controllers/shared/placeholders.ts";
-import { createIfAbsent, writeAll, writeStatus } from "#control/controllers/shared/writes.ts";
+  writeAll,
+  writeStatus,
+} from "#control/controllers/public.ts";
 import {
   type BackendTlsPolicy,
   type Gateway,

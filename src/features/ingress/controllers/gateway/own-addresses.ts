@@ -5,7 +5,7 @@ import { type Client, ifAbsent, type Informer, resourceReferences } from "#api/c
 import { type AddressPool, isControlledBy, isReason } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { deleteObject, unlessChanged } from "#control/controllers/shared/writes.ts";
+import { deleteObject, unlessChanged } from "#control/controllers/public.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import type { Gateway } from "../../api/kinds/gateway-api.ts";
 import {

@@ -1,8 +1,15 @@
 /** Records each host's owner in a HostClaim, so that a later edit to an older object cannot steal the host. */
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { catchUpMs, type ControllerDescriptor, watch, watchChanges } from "#control/controllers/controller.ts";
-import { deleteObject, unlessChanged, writeAll } from "#control/controllers/shared/writes.ts";
+import {
+  catchUpMs,
+  type ControllerDescriptor,
+  deleteObject,
+  unlessChanged,
+  watch,
+  watchChanges,
+  writeAll,
+} from "#control/controllers/public.ts";
 import { hostClaims } from "../../api/kinds/host-claim.ts";
 import type { RoutingOptions } from "../options.ts";
 import { followRouting } from "../routing.ts";

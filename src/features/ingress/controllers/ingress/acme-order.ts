@@ -4,7 +4,7 @@
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { ownClassName } from "#api/kubun/index.ts";
-import type { ControllerContext } from "#control/controllers/controller.ts";
+import type { ControllerContext } from "#control/controllers/public.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import type { Challenge } from "../../acme/index.ts";
 import { accountSecretName, keepSecret } from "./certificate-secrets.ts";

@@ -2,7 +2,7 @@
 import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { formatTime, type KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { ifFound, unlessChanged } from "#control/controllers/shared/writes.ts";
+import { ifFound, unlessChanged } from "#control/controllers/public.ts";
 import type { RouteCertificate } from "../../api/routing/index.ts";
 import {
   annotations,

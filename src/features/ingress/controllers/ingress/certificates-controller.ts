@@ -12,10 +12,10 @@ import {
   type ControllerContext,
   type ControllerDescriptor,
   eventPermission,
+  ifFound,
+  isEligible,
   watch,
-} from "#control/controllers/controller.ts";
-import { isEligible } from "#control/controllers/load-balancer/node-addresses.ts";
-import { ifFound } from "#control/controllers/shared/writes.ts";
+} from "#control/controllers/public.ts";
 import { backoffMs, errorMessage } from "#lib/base/index.ts";
 import { keyOfOwner, type RouteCertificate } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";

@@ -3,9 +3,15 @@ import { ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import { ownClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
-import { type ControllerDescriptor, eventPermission, watchChanges } from "#control/controllers/controller.ts";
-import { addressesOf, concernsAddresses, isEligible } from "#control/controllers/load-balancer/node-addresses.ts";
-import { unlessChanged } from "#control/controllers/shared/writes.ts";
+import {
+  addressesOf,
+  concernsAddresses,
+  type ControllerDescriptor,
+  eventPermission,
+  isEligible,
+  unlessChanged,
+  watchChanges,
+} from "#control/controllers/public.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { ingressController as controllerName } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";

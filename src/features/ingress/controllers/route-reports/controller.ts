@@ -4,8 +4,15 @@
  */
 import { createOwnWrites } from "#api/client/index.ts";
 import { formatTime, isReason, keyOf, semanticallyEqual } from "#api/index.ts";
-import { catchUpMs, type ControllerDescriptor, eventPermission, watch } from "#control/controllers/controller.ts";
-import { deleteObject, unlessChanged, writeAll } from "#control/controllers/shared/writes.ts";
+import {
+  catchUpMs,
+  type ControllerDescriptor,
+  deleteObject,
+  eventPermission,
+  unlessChanged,
+  watch,
+  writeAll,
+} from "#control/controllers/public.ts";
 import { type RouteReport, routeReports } from "../../api/kinds/route-report.ts";
 import { isServed, routesOf } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";

@@ -1,5 +1,5 @@
 import type { KubeObject } from "#api/index.ts";
-import { gatewayGroup } from "#api/kubun/feature-names.ts";
+import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type {
   BackendTlsPolicy,

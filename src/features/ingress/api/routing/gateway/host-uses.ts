@@ -1,5 +1,5 @@
 /** Determines which hosts Gateway routes use, and on behalf of which namespace. Pure. */
-import { gatewayGroup } from "#api/kubun/feature-names.ts";
+import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Gateway, GatewayListener, GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostUse } from "../hosts.ts";
 import { type GatewayObjects, isServedGateway, routesOf } from "./facts.ts";

@@ -1,6 +1,6 @@
 /** Validates a Gateway's listeners and computes their conditions. Pure. */
 import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
-import { gatewayGroup } from "#api/kubun/feature-names.ts";
+import { gatewayGroup } from "#api/kubun/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { Gateway, GatewayListener, RouteKind } from "../../kinds/gateway-api.ts";
 import { nameOfReference } from "../references.ts";

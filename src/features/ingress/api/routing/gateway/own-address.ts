@@ -11,7 +11,7 @@ import {
   nodeAddressOf,
   onLoopbackAnnotation,
 } from "#api/index.ts";
-import { foreignRequests } from "#api/kubun/foreign-requests.ts";
+import { foreignRequests } from "#api/kubun/index.ts";
 import type { Node, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Gateway } from "../../kinds/gateway-api.ts";

@@ -1,6 +1,6 @@
 /** Converts HTTPRoute and GRPCRoute rules into proxy routes. Pure. */
 import { keyOf } from "#api/index.ts";
-import { gatewayGroup } from "#api/kubun/feature-names.ts";
+import { gatewayGroup } from "#api/kubun/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import type {
   BackendReference,

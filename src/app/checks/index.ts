@@ -1,0 +1,13 @@
+/** The results and probes that machine checks are made of. */
+export {
+  type Check,
+  type CheckOutcome,
+  type CheckResult,
+  checkResultOf,
+  ok,
+  orElse,
+  runChecks,
+  skipped,
+} from "./check-result.ts";
+export { findFirewallCommand } from "./firewall.ts";
+export { tryConnect } from "./try-connect.ts";

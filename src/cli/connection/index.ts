@@ -1,0 +1,20 @@
+/** Connects a command to a cluster, and reads, changes and awaits its objects. */
+export { readManifests } from "../arguments/manifests.ts";
+export { checkNodeIsReady, checkNodeName } from "../arguments/node-name.ts";
+export { applyOne } from "../changes/apply-object.ts";
+export { awaitObject } from "../changes/await-object.ts";
+export { awaitResult } from "../changes/await-result.ts";
+export { awaitStoppedPods } from "../changes/await-stopped-pods.ts";
+export { findKubeconfig } from "../system/kubeconfig.ts";
+export { limit } from "./follow.ts";
+export {
+  findDataDirectory,
+  listedKubeconfig,
+  type LocalNodeOptions,
+  locateNode,
+  nodeOfThisMachine,
+  writerOf,
+} from "./local-node.ts";
+export { readLog } from "./read-log.ts";
+export { podStreamPath, runRemoteCommand } from "./remote-command.ts";
+export { type ConnectionOptions, openSession, type Session } from "./session.ts";

@@ -1,0 +1,18 @@
+/** What a feature needs to declare a command and talk to its user. Every run of `agent` loads this file. */
+export { parseDuration } from "./arguments/duration.ts";
+export { parseVariable } from "./arguments/variable.ts";
+export { parseWholeNumber } from "./arguments/whole-number.ts";
+export { describeError, UsageError } from "./errors.ts";
+export {
+  type CommandDefinition,
+  type CommandEntry,
+  dataDirFlag,
+  defineCommand,
+  defineFlags,
+  kubeconfigFlags,
+  type OptionsOf,
+} from "./program/syntax.ts";
+export { isConfirmed } from "./terminal/confirm.ts";
+export type { Io } from "./terminal/io.ts";
+export { type Progress, withProgress } from "./terminal/progress.ts";
+export { writeStyled } from "./terminal/styled.ts";
