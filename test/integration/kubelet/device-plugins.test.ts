@@ -168,6 +168,17 @@ test("no device is given twice, also not after a restart, and a pod waits until 
   expect(healthIn(await t.untilPhase("second", "Running"))).toBe("b Healthy,a Healthy");
 });
 
+test("a pod on a reinstalled node waits for the plugin of its device", async () => {
+  await using t = await startWithPlugin();
+  const reset = { status: { capacity: { [resource]: "0" } } };
+  await t.client.patch(resourceReferences.nodes, { name: nodeName }, reset, { type: "merge", subresource: "status" });
+  await t.restart();
+  await t.podWith("user", 1);
+  await t.untilEvent("user", `the device plugin of ${resource} is not registered`);
+  await t.startPlugin();
+  expect(healthIn(await t.untilPhase("user", "Running"))).toBe("b Healthy");
+});
+
 test("a refusal of the plugin is an Event, and the pod starts when it is over", async () => {
   await using t = await startWithPlugin();
   await t.startPlugin();

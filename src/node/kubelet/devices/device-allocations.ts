@@ -40,6 +40,8 @@ export interface DeviceAllocationsOptions {
   readonly call: PluginCall;
   readonly plugins: DevicePlugins;
   readonly directory: string;
+  /** Returns the amount of a resource in the status of this Node. */
+  readonly capacityOf: (resource: string) => string | undefined;
   /** Called when devices are freed, because other pods may be waiting for them. */
   readonly onReleased: () => void;
 }
@@ -77,11 +79,10 @@ export class DeviceAllocations {
     const uid = pod.metadata.uid!;
     for (const request of deviceRequestsOf(pod)) {
       const { container, resource } = request;
-      if (
-        !this.#options.plugins.isKnown(resource) ||
-        this.of(uid, container).some((each) => each.resource === resource)
-      )
-        continue;
+      // A reinstalled node knows none of its plugins, but has set their resources to 0.
+      const isAwaited = this.#options.capacityOf(resource) === "0";
+      if (!isAwaited && !this.#options.plugins.isKnown(resource)) continue;
+      if (this.of(uid, container).some((each) => each.resource === resource)) continue;
       await this.#locks
         .run(resource, () => this.#allocate(uid, request))
         .catch((error: unknown) => {

@@ -152,6 +152,7 @@ export function createVolumesPart(
     call,
     plugins: devicePlugins,
     directory: `${directory}/device-allocations`,
+    capacityOf: (resource) => node.object?.status?.capacity?.[resource],
     onReleased: wakeDeviceUsers,
   });
   const devices = new PodDevices({ claims, allocations, host });
