@@ -85,6 +85,15 @@ test("a reset keeps volumes, snapshots, backups and their keys, also when it is 
   expect(existsSync(dataDirectory)).toBe(false);
 });
 
+test("the records of untrusted host paths outlive a node like its volumes, and are not called foreign", async () => {
+  const records = ["kubelet/trusted-symlinks.json", "kubelet/untrusted-directories.json"];
+  const dataDirectory = dataDirectoryWith([...nodeFiles, ...records]);
+  expect((await resetNode({ dataDirectory, keepData: false })).left).toEqual([]);
+  expect(findUserData(dataDirectory).map(({ type }) => type)).toEqual(["path records", "path records"]);
+  await resetNode({ dataDirectory, keepData: false, deleteVolumes: true });
+  expect(existsSync(dataDirectory)).toBe(false);
+});
+
 test("a reset of a node without such data leaves nothing", async () => {
   const dataDirectory = dataDirectoryWith(nodeFiles);
   await resetNode({ dataDirectory, keepData: false });

@@ -24,6 +24,8 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
   [/^(audit|backups|history|kubelet(\/(volumes|snapshots|plugins))?|providers(\/local(\/[^/]+)?)?)$/, "shared"],
   [/^encryption\.keys\.kept-[\dTZ]+$/, "data"],
   [/^revocations\.json$/, "data"],
+  // The host directories that these describe outlive the node too.
+  [/^kubelet\/(untrusted-directories|trusted-symlinks)\.json(\.\w+)?$/, "data"],
   [/^backups\/(nodes|kubun-\d{8}T\d{6}Z((-r\d+)?-scheduled-\w+)?\.db)$/, "data"],
   [/^backups\/(\.upload|kubun-.+\.db\.\w+\.tmp)$/, "state"],
   [/^kubelet\/(volumes\/(pvc-.+|\..+\.label)|snapshots\/snapshot-.+)$/, "data"],
