@@ -11,7 +11,6 @@ import type { AgentMethods } from "#app/subprocesses/index.ts";
 import { cidrsOf, type World } from "#lib/base/index.ts";
 import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
-import { probeNftables } from "#node/proxy/io.ts";
 import { gatewayResources } from "../api/kinds/gateway-api.ts";
 import { isServedGateway, servedIngresses } from "../api/routing/index.ts";
 import { openRelay } from "./relay.ts";
@@ -31,8 +30,10 @@ export const ingressProcess = defineHostComponent({
   async start({ world, config, subprocesses, access }, lifecycle) {
     await using stack = new AsyncDisposableStack();
     if (hasRealPods(config)) {
+      // Imported lazily, because a node without routes has no use for this code.
+      const { probeNftables } = await import("#node/proxy/io.ts");
       const podCidrs = cidrsOf(config.podCidr).filter(({ family }) => probeNftables(family) === undefined);
-      stack.defer(pinSourceAddress(world, podCidrs));
+      stack.defer(pinSourceAddress(world.clock, podCidrs, lifecycle.fail));
     }
     const relay = stack.use(openRelay(await access.proxyTransport()));
     const accessLog = openAccessLog(world, config);

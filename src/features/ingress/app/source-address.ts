@@ -7,7 +7,15 @@
  *
  * The rule has its own table, because a node may run neither kubun's pod network nor its Service proxy.
  */
-import { type Cancel, type Cidr, formatCidr, loopbackNetworks, repeat, type World } from "#lib/base/index.ts";
+import {
+  type Cancel,
+  type Cidr,
+  type Clock,
+  errorMessage,
+  formatCidr,
+  loopbackNetworks,
+  repeat,
+} from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { proxyId } from "./proxy-user.ts";
 
@@ -21,15 +29,18 @@ const repairMs = 2_000;
  * Installs the rules, and restores them if other software removes them. Cancelling leaves the rules in place, because
  * the proxy can outlive the agent.
  *
+ * @param fail called if the rules cannot be restored
  * @throws NetlinkError if the kernel rejects the rules
  */
-export function pinSourceAddress({ clock, log }: World, podCidrs: readonly Cidr[]): Cancel {
+export function pinSourceAddress(clock: Clock, podCidrs: readonly Cidr[], fail: (error: Error) => void): Cancel {
   for (const podCidr of podCidrs) ensureRule(podCidr);
   return repeat(clock, repairMs, () => {
     try {
       for (const podCidr of podCidrs) ensureRule(podCidr);
     } catch (error) {
-      log.warn("failed to restore the source NAT rule of the HTTP proxy", { error });
+      fail(
+        new Error(`failed to restore the source NAT rule of the HTTP proxy: ${errorMessage(error)}`, { cause: error }),
+      );
     }
   });
 }
