@@ -553,6 +553,15 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
+  test("host components and host functions are in `*.host.ts` modules, and other components are not", () => {
+    const wrong = production.filter(({ path, text }) =>
+      (path.endsWith(".host.ts") ? /= defineComponent\(/ : /= (defineHostComponent|onHost)\(/).test(
+        stripComments(text),
+      ),
+    );
+    expect(wrong.map(({ path }) => path)).toEqual([]);
+  });
+
   test("there are no circular imports, also not of types or dynamic ones", () => {
     expect(circlesIn(new Map(production.map(({ path, imports }) => [path, imports])))).toEqual([]);
   });

@@ -2,16 +2,18 @@
 import type { ComponentList } from "#app/components/component.ts";
 import { apiServiceAvailability } from "#app/leader/api-services.ts";
 import { controllers } from "#app/leader/controllers.ts";
-import { credentialExpiry } from "#app/leader/credential-expiry.ts";
-import { dnsPolicyCheck } from "#app/leader/dns-policies.ts";
-import { authorityRotation, certificateWarnings, encryptionKeys, rotationPhases } from "#app/leader/keys.ts";
+import { credentialExpiry } from "#app/leader/credential-expiry.host.ts";
+import { dnsPolicyCheck } from "#app/leader/dns-policies.host.ts";
+import { authorityRotation, certificateWarnings, encryptionKeys } from "#app/leader/keys.ts";
+import { rotationPhases } from "#app/leader/credential-rotation.host.ts";
 import { deletedWorkers, raftMembership, restoredNodes } from "#app/leader/membership.ts";
-import { scheduledSnapshots, snapshotWarnings } from "#app/leader/scheduled-snapshots.ts";
+import { scheduledSnapshots } from "#app/leader/scheduled-snapshots.host.ts";
+import { snapshotWarnings } from "#app/leader/snapshot-warnings.ts";
 import { scheduler } from "#app/leader/scheduler.ts";
 import { upgradeRollout } from "#app/leader/upgrade-rollout.ts";
-import { alerts } from "#features/alerts/app/leader.ts";
-import { nodeAutoscaler } from "#features/autoscaler/app/node-autoscaler.ts";
-import { restoredBackup } from "#features/backup/app/restored-backup.ts";
+import { alerts } from "#features/alerts/app/leader.host.ts";
+import { nodeAutoscaler } from "#features/autoscaler/app/node-autoscaler.host.ts";
+import { restoredBackup } from "#features/backup/app/restored-backup.host.ts";
 
 export const leaderComponents: ComponentList = [
   restoredNodes,

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { BunPlugin } from "bun";
+import { withoutHostModules } from "./host-modules.ts";
 
 export type Target = "node" | "browser";
 
@@ -14,9 +15,7 @@ export async function bundleLibrary(target: Target): Promise<string> {
     target,
     // Stack traces in tests should be readable.
     minify: target === "browser" || { syntax: true },
-    define: { KUBUN_IS_LIBRARY: "true" },
-    banner: 'import "./polyfills.js";',
-    plugins: [adaptSources(target)],
+    ...portableOptions(target, `./globals.${target}.js`),
   });
   const code = await outputs[0]!.text();
   const lacking = new Bun.Transpiler({ loader: "js" })
@@ -27,19 +26,39 @@ export async function bundleLibrary(target: Target): Promise<string> {
   return code;
 }
 
-export async function bundlePolyfills(): Promise<string> {
-  const { outputs } = await Bun.build({ entrypoints: [join(import.meta.dir, "polyfills.js")], minify: true });
+/** Returns the module with the polyfills and the replaced globals, which every bundle imports first. */
+export async function bundleGlobals(target: Target): Promise<string> {
+  const entrypoints = [join(import.meta.dir, `globals.${target}.ts`)];
+  const { outputs } = await Bun.build({ entrypoints, minify: true, define: isLibrary, plugins: [resolveFor(target)] });
   return outputs[0]!.text();
 }
+
+const isLibrary = { KUBUN_IS_LIBRARY: "true" };
+/** `Buffer` itself stays undefined, because dependencies test for it to detect Node.js. */
+const bufferFunctions = ["alloc", "allocUnsafe", "byteLength", "compare", "concat", "from"];
+const browserGlobals = ["Request", ...bufferFunctions.map((name) => `Buffer.${name}`)];
+
+/** Returns the bundler options for code that runs without Bun. `globalsUrl` locates the result of `bundleGlobals`. */
+export const portableOptions = (target: Target, globalsUrl: string) => ({
+  banner: `import * as globals$ from "${globalsUrl}";`,
+  define: {
+    ...isLibrary,
+    "JSON.stringify": "globals$.stringifyJson",
+    "Response.json": "globals$.jsonResponse",
+    ...(target === "browser" && Object.fromEntries(browserGlobals.map((name) => [name, `globals$.${name}`]))),
+  },
+  plugins: [resolveFor(target), withoutHostModules],
+});
 
 /**
  * Index files also export modules that need Linux or Bun. None has import side effects, so the bundler may drop them.
  * For browsers, `x.browser.ts` replaces `x.ts`.
  */
-export const adaptSources = (target: Target): BunPlugin => ({
+const resolveFor = (target: Target): BunPlugin => ({
   name: "sources of the library",
   setup(build) {
     build.onResolve({ filter: /^(node:|bun\b)/ }, ({ path }) => {
+      if (target === "browser" && path === "node:path/posix") return { path: join(import.meta.dir, "posix-path.js") };
       if (target === "browser" && ["node:path", "node:buffer", "node:events"].includes(path)) return undefined;
       return { path, external: true, sideEffects: false };
     });
@@ -48,40 +67,5 @@ export const adaptSources = (target: Target): BunPlugin => ({
       const variant = file.replace(/\.ts$/, `.${target}.ts`);
       return { path: existsSync(variant) ? variant : file, sideEffects: false };
     });
-    build.onLoad({ filter: new RegExp(`^${RegExp.escape(root)}/(src|cmd)/.*\\.ts$`) }, async ({ path }) => {
-      const text = withOwnJson(withoutHostCode(await Bun.file(path).text()));
-      return { contents: target === "browser" ? withOpenRequest(withPolyfillsOfNode(text)) : text, loader: "ts" };
-    });
   },
 });
-
-/**
- * Relies on the formatter, which indents a descriptor's members by two spaces, and does not indent its closing brace.
- */
-const hostComponent = /(= defineHostComponent\(\{\n(?:  .*\n)*?)  (?:condition|async start|start)\b[^]*?\n\}\);/g;
-
-/**
- * Strips host components down to their declarations, and moves host functions into dead branches, so that the bundler
- * drops their dependencies (decision 0172).
- */
-const withoutHostCode = (text: string): string =>
-  text.replaceAll(hostComponent, "$1});").replaceAll(/(?<![\w.])onHost\(/g, "true ? onHost() : onHost(");
-
-function withOwnJson(text: string): string {
-  const changed = text
-    .replaceAll(/\bJSON\.stringify\(/g, "json$.stringifyJson(")
-    .replaceAll(/\bResponse\.json\(/g, "json$.jsonResponse(");
-  return changed === text
-    ? text
-    : `${changed}import * as json$ from ${JSON.stringify(join(import.meta.dir, "json.ts"))};`;
-}
-
-const withOpenRequest = (text: string): string =>
-  text.includes("new Request(")
-    ? `${text}import { Request } from ${JSON.stringify(join(import.meta.dir, "open-request.ts"))};`
-    : text;
-
-/** Uses the bundler's browser polyfills for node:path and node:buffer. */
-const withPolyfillsOfNode = (text: string): string =>
-  text.replace('"node:path/posix"', '"node:path"') +
-  (/\bBuffer\./.test(text) ? 'import { Buffer } from "node:buffer";' : "");

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { engines, license, version } from "../../package.json";
-import { bundleLibrary, bundlePolyfills } from "./bundle.ts";
+import { bundleGlobals, bundleLibrary } from "./bundle.ts";
 import { declarationsOf } from "./declarations.ts";
 
 export const manifest = {
@@ -33,7 +33,8 @@ export async function buildLibrary(folder: string): Promise<void> {
     LICENSE: await Bun.file("LICENSE").text(),
     "node.js": await bundleLibrary("node"),
     "browser.js": await bundleLibrary("browser"),
-    "polyfills.js": await bundlePolyfills(),
+    "globals.node.js": await bundleGlobals("node"),
+    "globals.browser.js": await bundleGlobals("browser"),
     "index.d.ts": entryTypes,
     ...Object.fromEntries(types.entries().map(([path, text]) => [`types/${path}`, text])),
   };

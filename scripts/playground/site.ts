@@ -1,11 +1,11 @@
 /** Bundles src/playground for browsers. All URLs are relative, so any web server can host the files under any path. */
-import { basename, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import type { BunPlugin } from "bun";
 import { logoUrl } from "#dashboard/model/logo.ts";
 import type { WebAssets } from "#lib/web-assets/index.ts";
 import { sandboxScript } from "#playground/sandbox-document.ts";
 import { bundleForBrowser, firstChunks } from "../browser-bundle.ts";
-import { adaptSources } from "../library/bundle.ts";
+import { bundleGlobals, portableOptions } from "../library/bundle.ts";
 
 const sources = resolve(import.meta.dir, "../../src");
 const entries = ["main.tsx", "cluster-worker.ts", "dashboard-frame.tsx"].map((name) =>
@@ -24,16 +24,20 @@ const policy = [
 ].join("; ");
 
 export async function buildPlayground(): Promise<WebAssets> {
+  const globals = await bundleGlobals("browser");
+  const globalsName = `globals-${Bun.hash(globals).toString(36).slice(-8)}.js`;
+  const portable = portableOptions("browser", `./${globalsName}`);
   // The page and the worker share their chunks, so the browser downloads each module once.
   const scripts = await bundleForBrowser(entries, {
     splitting: true,
+    banner: portable.banner,
     define: {
-      KUBUN_IS_LIBRARY: "true",
+      ...portable.define,
       "process.argv0": '"agent"',
       "process.env": "{}",
       "process.platform": '"browser"',
     },
-    plugins: [withoutSystem, withFewerDescriptions, adaptSources("browser")],
+    plugins: [withoutSystem, withFewerDescriptions, ...portable.plugins],
   });
   const styles = await bundleForBrowser([
     join(sources, "playground/browser/styles.css"),
@@ -41,7 +45,8 @@ export async function buildPlayground(): Promise<WebAssets> {
   ]);
   const [main, worker, dashboardScript] = scripts.entries.map(addressOf);
   const [ownStyles, dashboardStyles] = styles.entries.map(addressOf);
-  const preloads = firstChunks(scripts.files, scripts.entries[0]!).map(addressOf);
+  const scriptFiles = new Map(scripts.files).set(globalsName, globals);
+  const preloads = firstChunks(scriptFiles, scripts.entries[0]!).map(addressOf);
   const page = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -55,7 +60,7 @@ ${preloads.map((each) => `<link rel="modulepreload" href="${each}">\n`).join("")
 <noscript>The playground needs JavaScript.</noscript>
 </html>
 `;
-  const assets = [...scripts.files, ...styles.files].map(([name, text]) => [addressOf(name), text] as const);
+  const assets = [...scriptFiles, ...styles.files].map(([name, text]) => [addressOf(name), text] as const);
   return {
     files: new Map([["index.html", page], ...assets]),
     contentSecurityPolicy: `${policy}; frame-ancestors 'none'`,
@@ -75,10 +80,6 @@ const withoutSystem: BunPlugin = {
     build.onResolve({ filter: /^node:(child_process|fs|process|util)$/ }, ({ importer }) =>
       importer.includes("/commander/") ? { path: join(import.meta.dir, "no-system.js") } : undefined,
     );
-    build.onLoad({ filter: new RegExp(`^(${entries.map(RegExp.escape).join("|")})$`) }, async ({ path }) => ({
-      contents: `import ${JSON.stringify(join(import.meta.dir, "../library/polyfills.js"))};${await Bun.file(path).text()}`,
-      loader: basename(path).endsWith("x") ? "tsx" : "ts",
-    }));
   },
 };
 

@@ -17,7 +17,7 @@ import type { DataPaths } from "./config/data-directory/paths.ts";
 import { requiredPodNetwork } from "./config/features.ts";
 import { totalShutdownMs } from "./config/flags/pod-flags.ts";
 import { localServer, nodeAddress } from "./config/network/addresses.ts";
-import { addressesOfMachine, withAddressTowardsPeer } from "./config/network/preferred-addresses.ts";
+import { addressesOfMachine, withAddressTowardsPeer } from "./config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { kubernetesVersion } from "./config/version.ts";
 import { usesDataplane } from "./preflight/preflight.ts";

@@ -61,7 +61,7 @@ test(
     page.on("request", (request) => requested.push(request.url().split("/").at(-1)!));
     const script = `import("/scenario.mjs").then(async ({ run }) => run(await import("/node_modules/@kubun/cluster/browser.js")))`;
     expect(await page.evaluate<object>(script)).toEqual(outcome);
-    expect(requested).toEqual(["scenario.mjs", "browser.js", "polyfills.js"]);
+    expect(requested).toEqual(["scenario.mjs", "browser.js", "globals.browser.js"]);
   },
   timeoutMs,
 );

@@ -48,7 +48,14 @@ test(
     const plan = planRelease();
     await makeLibraryPackage(plan);
     const names = (await mustRun(["tar", "-tzf", join(plan.folder, "kubun-cluster-1.2.3.tgz")])).split("\n");
-    const expected = ["node.js", "browser.js", "polyfills.js", "types/lab/library/types.d.ts", noticesName];
+    const expected = [
+      "node.js",
+      "browser.js",
+      "globals.node.js",
+      "globals.browser.js",
+      "types/lab/library/types.d.ts",
+      noticesName,
+    ];
     expect(names).toEqual(expect.arrayContaining(expected.map((name) => `package/${name}`)));
   },
   slowMs,

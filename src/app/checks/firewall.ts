@@ -4,7 +4,7 @@ import { cidrHas, cidrOf, familyOf, formatCidr, isIp, isLoopbackIp, networkOf } 
 import { overlayPort } from "#node/network/index.ts";
 import { findOpening } from "#node/network/io.ts";
 import { clusterFamilies, nodeAddress } from "../config/network/addresses.ts";
-import { withPreferredAddresses } from "../config/network/preferred-addresses.ts";
+import { withPreferredAddresses } from "../config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 /**

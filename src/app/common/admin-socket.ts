@@ -3,8 +3,8 @@ import type { AdministeredNode } from "../admin-socket/methods.ts";
 import type { Live } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { remoteImageCommands } from "./kubelet.ts";
-import type { Subprocesses } from "./subprocesses.ts";
+import { remoteImageCommands } from "./kubelet.host.ts";
+import type { Subprocesses } from "./subprocesses.host.ts";
 
 export function commonAdministration(of: {
   readonly config: NodeConfig;

@@ -10,10 +10,10 @@ import { dataPaths } from "../config/data-directory/paths.ts";
 import { chooseAddresses } from "../config/network/addresses.ts";
 import { foundCluster } from "../new-node.ts";
 import type { NodeTls } from "../subprocesses/protocol.ts";
-import { kubeletProcess } from "./kubelet.ts";
+import { kubeletProcess } from "./kubelet.host.ts";
 import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
-import { offlineMode } from "./offline-mode.ts";
-import { subprocesses, type Subprocesses } from "./subprocesses.ts";
+import { offlineMode } from "./offline-mode.host.ts";
+import { subprocesses, type Subprocesses } from "./subprocesses.host.ts";
 
 const tlsWith = (certificate: string): NodeTls => ({
   certificate,

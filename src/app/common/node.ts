@@ -6,7 +6,7 @@ import type { AdminSocketServer } from "../admin-socket/socket.ts";
 import { defineSlot } from "../components/component.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import type { Addresses } from "../config/network/addresses.ts";
-import type { NodeCredentials } from "../subprocesses/api-access.ts";
+import type { NodeCredentials } from "../subprocesses/api-access.host.ts";
 import type { NodeTls } from "../subprocesses/protocol.ts";
 
 /**

@@ -99,9 +99,7 @@ export type ValuesOf<Needs> = {
   readonly [Key in keyof Needs]: Needs[Key] extends Dependency<infer Value> ? Value : never;
 };
 
-export interface Component<Value = unknown, Needs = unknown> extends Dependency<Value> {
-  /** Phantom field that only carries the type. */
-  readonly needsType?: () => Needs;
+export interface Component<Value = unknown> extends Dependency<Value> {
   /** Set by `defineHostComponent`. */
   readonly isOnHost?: true;
   readonly descriptor: ComponentDescriptor<Readonly<Record<string, unknown>>, unknown>;
@@ -113,14 +111,13 @@ export interface Component<Value = unknown, Needs = unknown> extends Dependency<
  */
 export type ComponentList = readonly (Component | readonly Component[])[];
 
-export function defineComponent<Needs, Value>(descriptor: ComponentDescriptor<Needs, Value>): Component<Value, Needs> {
+export function defineComponent<Needs, Value>(descriptor: ComponentDescriptor<Needs, Value>): Component<Value> {
   return { name: descriptor.name, descriptor: descriptor as Component["descriptor"] };
 }
 
 /**
  * Defines a component that needs a real machine's disks, sockets, processes or keys. The cluster simulation skips such
- * a component, or starts a stand-in (a fake with the same `needs`). When kubun is bundled as a library, `condition`,
- * `start` and every property after them are stripped from the descriptor.
+ * a component, or starts a fake, called a stand-in. Define it in a `*.host.ts` module, which the library leaves out.
  *
  * @example
  * ```ts
@@ -132,9 +129,7 @@ export function defineComponent<Needs, Value>(descriptor: ComponentDescriptor<Ne
  * });
  * ```
  */
-export function defineHostComponent<Needs, Value>(
-  descriptor: ComponentDescriptor<Needs, Value>,
-): Component<Value, Needs> {
+export function defineHostComponent<Needs, Value>(descriptor: ComponentDescriptor<Needs, Value>): Component<Value> {
   return { ...defineComponent(descriptor), isOnHost: true };
 }
 

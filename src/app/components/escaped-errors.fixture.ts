@@ -5,7 +5,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { resolveConfig } from "../config/config.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { defineComponent, started, stoppedBy } from "./component.ts";
-import { handleUncaughtErrors } from "./escaped-errors.ts";
+import { handleUncaughtErrors } from "./escaped-errors.host.ts";
 import { ComponentRunner } from "./runner.ts";
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);

@@ -9,17 +9,11 @@ export type HostFunction<Parameters extends readonly unknown[], Result> = {
 };
 
 /**
- * Wraps `run` as a host function. The library's bundles strip `run` and everything that only it imports, so a simulated
- * machine must never call the result. Use it in one of two ways:
- *
- * - List the function in the component's `needs`. The simulation then passes a stand-in.
- * - Call it directly in a branch that simulated machines never take, such as opening an external etcd.
+ * Lets a component list a function from a `*.host.ts` module in its `needs`, so that the simulation can pass a stand-in.
+ * A branch that simulated machines never take, such as opening an external etcd, can call the module directly.
  */
-export function onHost<Parameters extends readonly unknown[], Result>(
+export const onHost = <Parameters extends readonly unknown[], Result>(
   run: (...parameters: Parameters) => Result,
-): HostFunction<Parameters, Result> {
-  // In the bundles `run` is undefined, but each host function still needs a distinct identity.
-  return (...parameters) => run(...parameters);
-}
+): HostFunction<Parameters, Result> => run;
 
 export const isHostFunction = (value: object): boolean => typeof value === "function";

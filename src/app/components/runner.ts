@@ -15,7 +15,7 @@ import {
   type Slot,
   stoppedBy,
 } from "./component.ts";
-import { catchingEscapedErrors } from "./escaped-errors.ts";
+import { catchingEscapedErrors } from "./escaped-errors.host.ts";
 import { isHostFunction } from "./on-host.ts";
 import { type ComponentState, Supervisor } from "./supervisor.ts";
 

@@ -1,28 +1,25 @@
 /** Runs the server's controllers. Each restarts independently. */
-import { refuseNamesOfApi } from "#cluster/certificates/index.ts";
-import type { CredentialRegistry } from "#cluster/users/index.ts";
-import { type ControllerOptions, kubeletServingSigner, type LoadBalancerOptions } from "#control/controllers/index.ts";
-import { placeReplacements, planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
-import { type Cidr, cidrsOf, followClockSteps } from "#lib/base/index.ts";
-import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
+import type { LoadBalancerOptions } from "#control/controllers/index.ts";
+import { placeReplacements, takeSnapshot } from "#control/scheduler/index.ts";
+import { followClockSteps } from "#lib/base/index.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
 import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
-import { nodeConnections } from "../common/node-connections.ts";
+import { nodeConnections } from "../common/node-connections.host.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { defineComponent, type Environment, stoppedBy, type ValuesOf } from "../components/component.ts";
-import { onHost } from "../components/on-host.ts";
 import { ownRunner } from "../components/runner.ts";
 import { lacksProxy } from "../config/features.ts";
 import { clusterPorts } from "../config/network/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { administrator, controllerUser, systemUser } from "../server/api/identities.ts";
-import { certificates } from "../server/certificates/certificates.ts";
+import { controllerUser, systemUser } from "../server/api/identities.ts";
+import { certificates } from "../server/certificates/certificates.host.ts";
 import { componentMetrics } from "../server/metrics/component-metrics.ts";
 import { store } from "../server/store/store.ts";
-import { credentialRegistry } from "../server/users/credential-registry.ts";
+import { credentialRegistry } from "../server/users/credential-registry.host.ts";
 import { leaderKey, onSettled } from "./term.ts";
 import { hostExtensions, serverComposition } from "../server/composition.ts";
+import { controllerHostOptions } from "./controllers.host.ts";
 
 const needs = {
   runner: ownRunner,
@@ -38,22 +35,6 @@ const needs = {
   nodes: nodeConnections,
   users: credentialRegistry,
 };
-
-/** Returns the controller options that need the host: signing keys, and copying volumes between disks. */
-export const controllerHostOptions = onHost(
-  (context: Environment & ValuesOf<typeof needs>): Partial<ControllerOptions> & Pick<ControllerOptions, "rootCa"> => {
-    const { config, extensions, apiServer, leaderKey } = context;
-    const { pki } = context.certificates;
-    return {
-      // Including the kubelet CA lets pods verify kubelets too. kubelet-names.ts explains why that is safe.
-      rootCa: pki.ca.trusted + pki.kubeletCa.trusted,
-      tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
-      certificateSigner: certificateSigner(pki, context.users, cidrsOf(config.serviceCidr)),
-      chooseNodeForVolumes: async (move) => planVolumeMove(move, await schedulerSnapshot(context)),
-      ...extensions.controllerOptions(apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey })),
-    };
-  },
-);
 
 export const controllers = defineComponent({
   name: "controllers",
@@ -85,7 +66,7 @@ export const controllers = defineComponent({
           metrics: metrics.controllers.requests,
         }),
       options: {
-        ...context.controllerHostOptions(context),
+        ...context.controllerHostOptions(context, () => schedulerSnapshot(context)),
         clusterCidr: config.podCidr,
         ...(config.disabled.has("dns") ? {} : { dnsAddress: config.dnsAddress }),
         ...(config.disabled.has("load-balancer")
@@ -117,19 +98,6 @@ function schedulerSnapshot({ world, apiServer, leaderKey }: Environment & Values
   const client = apiServer.clientFor({ user: systemUser("system:kube-scheduler"), userAgent: "agent", leaderKey });
   return takeSnapshot({ client, world });
 }
-
-const certificateSigner = (
-  pki: ClusterPki,
-  users: CredentialRegistry,
-  serviceCidrs: readonly Cidr[],
-): ControllerOptions["certificateSigner"] => ({
-  async sign(request, options) {
-    if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);
-    return refuseNamesOfApi(await signCertificateRequest(pki.kubeletCa, request, options), serviceCidrs);
-  },
-  record: (certificate, { requester, nowMs }) =>
-    users.record(certificate, { source: "csr", issuedBy: requester, createdMs: nowMs }),
-});
 
 function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {
   return {

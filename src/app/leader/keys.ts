@@ -1,11 +1,9 @@
 /** Leader components that rotate encryption keys and CAs, and monitor all nodes' certificates. */
 import { continueRotations, reportCertificateWarnings } from "#cluster/certificates/index.ts";
-import { advanceCredentialRotation, findCredentialProblems } from "#cluster/credential-rotation/index.ts";
-import { errorMessage, repeat } from "#lib/base/index.ts";
-import { defineComponent, defineHostComponent, started, stoppedBy } from "../components/component.ts";
+import { defineComponent, started, stoppedBy } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { administrator, controllerManager } from "../server/api/identities.ts";
-import { encryption } from "../server/store/encryption.ts";
+import { controllerManager } from "../server/api/identities.ts";
+import { encryption } from "../server/store/encryption.host.ts";
 import { store } from "../server/store/store.ts";
 import { leaderKey } from "./term.ts";
 
@@ -31,27 +29,6 @@ export const authorityRotation = defineComponent({
   needs: { store, leaderKey },
   onError: "restart",
   start: ({ world, store, leaderKey }) => stoppedBy(continueRotations({ world, storage: store.storage, leaderKey })),
-});
-
-const phaseCheckMs = 5_000;
-
-export const rotationPhases = defineHostComponent({
-  name: "credentials",
-  runsIn: "leader",
-  needs: { store, apiServer, leaderKey },
-  onError: "restart",
-  start({ world, store: { storage }, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey });
-    let failure: string | undefined;
-    const cancel = repeat(world.clock, phaseCheckMs, async () => {
-      failure = await advanceCredentialRotation({ world, storage, leaderKey, client }).then(
-        () => undefined,
-        errorMessage,
-      );
-    });
-    return started(() => findCredentialProblems(storage, failure), cancel);
-  },
-  health: (problems) => problems(),
 });
 
 export const certificateWarnings = defineComponent({

@@ -3,7 +3,7 @@ import { defineComponent, stoppedBy } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
 import { systemUser } from "../server/api/identities.ts";
 import { componentMetrics } from "../server/metrics/component-metrics.ts";
-import { callExtender } from "./extender-call.ts";
+import { callExtender } from "./extender-call.host.ts";
 import { leaderKey } from "./term.ts";
 
 export const scheduler = defineComponent({

@@ -12,7 +12,7 @@ import { destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
 import { DestinationLog } from "#node/network/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
-import { removeShutdownUnit } from "../common/shutdown-unit.ts";
+import { removeShutdownUnit } from "../common/shutdown-unit.host.ts";
 import { resolveConfig } from "../config/config.ts";
 import { defaultDataDirectory, forgetInstalledNode } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";

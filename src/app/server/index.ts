@@ -3,4 +3,4 @@ export { apiServer } from "./api/api-server.ts";
 export { administrator, systemUser } from "./api/identities.ts";
 export { hostExtensions } from "./composition.ts";
 export { ClusterSnapshots, type ClusterSnapshotsOptions } from "./snapshots/cluster-snapshots.ts";
-export type { NodeStore } from "./store/store.ts";
+export type { NodeStore } from "./store/node-store.ts";

@@ -5,15 +5,15 @@
  */
 import { errorMessage } from "#lib/base/index.ts";
 import { nodeAccess, onStartedOffline, podNetwork } from "../common/node.ts";
-import { offlineMode } from "../common/offline-mode.ts";
+import { offlineMode } from "../common/offline-mode.host.ts";
 import { defineComponent, finished, type Health, started } from "../components/component.ts";
-import { onHost } from "../components/on-host.ts";
 import { ownRunner } from "../components/runner.ts";
-import { connectToApi } from "../subprocesses/api-access.ts";
-import { certificatesOfNode } from "./api/api-socket.ts";
-import { certificates } from "./certificates/certificates.ts";
+import { connectToApi } from "../subprocesses/api-access.host.ts";
+import { certificatesOfNode } from "./api/api-socket.host.ts";
+import { certificates } from "./certificates/certificates.host.ts";
 import { earlyPodNetwork } from "./membership/pod-network.ts";
-import { type NodeStore, store } from "./store/store.ts";
+import { store } from "./store/store.ts";
+import type { NodeStore } from "./store/node-store.ts";
 import { serverComposition } from "./composition.ts";
 
 /** Calling `end` on the value stops the offline subprocesses. */
@@ -42,7 +42,7 @@ export const withoutQuorum = defineComponent({
       nested.provide(nodeAccess, {
         ...certificatesOfNode(certificates),
         credentials: { kubelet: api, proxy: api, dns: api },
-        proxyClient: onHost(() => connectToApi(api, "agent")),
+        proxyClient: () => connectToApi(api, "agent"),
         proxyTransport: async () => async () => new Response(null, { status: 503 }),
       });
       hasBegun = true;

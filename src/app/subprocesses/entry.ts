@@ -5,7 +5,7 @@ import { PR, signals } from "#lib/linux/index.ts";
 import { isInFinalKill, processControl, setProcessName, systemCall } from "#lib/linux/io.ts";
 import { Channel } from "#lib/rpc/index.ts";
 import type { Environment } from "../components/component.ts";
-import { handleUncaughtErrors } from "../components/escaped-errors.ts";
+import { handleUncaughtErrors } from "../components/escaped-errors.host.ts";
 import { exitCodes } from "../components/exit-codes.ts";
 import { ComponentRunner } from "../components/runner.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";

@@ -14,7 +14,7 @@ import type { OfflineModeMethods, LinkState } from "#node/offline-mode/index.ts"
 import type { Environment } from "../components/component.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import type { Addresses } from "../config/network/addresses.ts";
-import type { ApiAccess, NodeCredentials } from "./api-access.ts";
+import type { ApiAccess, NodeCredentials } from "./api-access.host.ts";
 
 export const loadedMessage = "loaded";
 /** A subprocess that serves ports receives their sockets over this descriptor. */

@@ -11,7 +11,7 @@ import { createClientLimits } from "#lib/http/io.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { askReadyz } from "../checks/ask-readyz.ts";
 import type { Pace } from "../config/network/pace.ts";
-import { addressesOfMachine } from "../config/network/preferred-addresses.ts";
+import { addressesOfMachine } from "../config/network/preferred-addresses.host.ts";
 
 export interface ApiForwarderOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;

@@ -5,7 +5,7 @@
 import type { Transport } from "#api/client/index.ts";
 import type { BodyWriter } from "#lib/http/index.ts";
 import { ConnectionPool, loadTlsContext } from "#lib/http/io.ts";
-import type { ApiAccess } from "../subprocesses/api-access.ts";
+import type { ApiAccess } from "../subprocesses/api-access.host.ts";
 
 /** The host in a request's URL is ignored. */
 export function createHttp2Transport({

@@ -1,6 +1,7 @@
 import { nodeClient, nodeIdentity, podNetwork } from "../common/node.ts";
-import { findPodCidr, preparePodNetwork } from "../common/pod-network.ts";
-import { subprocesses } from "../common/subprocesses.ts";
+import { preparePodNetwork } from "../common/pod-network.host.ts";
+import { findPodCidr } from "../common/pod-cidr.ts";
+import { subprocesses } from "../common/subprocesses.host.ts";
 import { defineComponent, started } from "../components/component.ts";
 
 export const workerPodNetwork = defineComponent({

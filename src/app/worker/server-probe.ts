@@ -2,7 +2,7 @@
 import { objectPath, resourceReferences } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
 import { nodeClient } from "../common/node.ts";
-import { offlineMode } from "../common/offline-mode.ts";
+import { offlineMode } from "../common/offline-mode.host.ts";
 import { defineComponent, finished } from "../components/component.ts";
 
 const answerWithinMs = 15_000;

@@ -5,7 +5,7 @@ import type { AccessSettings } from "#apiserver/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { resolveConfig } from "../../config/config.ts";
-import { followAccess, loadAccess } from "./access.ts";
+import { followAccess, loadAccess } from "./access.host.ts";
 
 const header = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n";
 

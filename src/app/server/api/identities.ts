@@ -1,32 +1,11 @@
-/** The in-process clients that a server's components use to call its API server. */
-import type { Client, RequestMetrics } from "#api/client/index.ts";
-import { createLocalClient } from "#api/client/io.ts";
+/** The identities of a server's components, and the readiness of nodes. */
 import { isConditionTrue } from "#api/index.ts";
 import { administrator, awaitedAs } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { ApiServer, UserInfo } from "#apiserver/index.ts";
+import type { ApiServer } from "#apiserver/index.ts";
 import type { NodeState } from "#store/cluster/index.ts";
-import type { LeaderKey } from "#store/mvcc/index.ts";
-import { onHost } from "../../components/on-host.ts";
-import { userAgentOf } from "../../config/version.ts";
 
 export { administrator, controllerManager, controllerUser, nodeUser, systemUser } from "#api/kubun/index.ts";
-
-export interface LocalCaller {
-  readonly user: UserInfo;
-  readonly userAgent: string;
-  readonly leaderKey?: LeaderKey;
-  readonly metrics?: RequestMetrics;
-}
-
-/** Returns an in-process API client. Components call it through `apiServer.clientFor`. */
-export const localClient = onHost((apiServer: Pick<ApiServer, "handle">, as: LocalCaller): Client =>
-  createLocalClient({
-    transport: (request) => apiServer.handle(request, as.user, as.leaderKey),
-    userAgent: userAgentOf(as.userAgent),
-    metrics: as.metrics,
-  }),
-);
 
 /**
  * Returns a Node's readiness. A Node counts as not ready if it cannot be read, or if its status still comes from a

@@ -1,13 +1,15 @@
 /** Requests a pod CIDR from the cluster if this server does not know its own yet. */
 import { LeaderTaskRunner } from "#store/cluster/index.ts";
 import { nodeClient, nodeIdentity, podNetwork } from "../../common/node.ts";
-import { findPodCidr, preparePodNetwork } from "../../common/pod-network.ts";
-import { subprocesses } from "../../common/subprocesses.ts";
+import { preparePodNetwork } from "../../common/pod-network.host.ts";
+import { findPodCidr } from "../../common/pod-cidr.ts";
+import { subprocesses } from "../../common/subprocesses.host.ts";
 import { defineComponent, type Environment, started } from "../../components/component.ts";
 import { hasRealPods } from "../../config/features.ts";
 import { apiServer, type LocalApiServer } from "../api/api-server.ts";
 import { controllerUser } from "../api/identities.ts";
-import { type NodeStore, store } from "../store/store.ts";
+import { store } from "../store/store.ts";
+import type { NodeStore } from "../store/node-store.ts";
 import { earlyPodNetwork } from "./pod-network.ts";
 import { serverComposition, type ServerComposition } from "../composition.ts";
 

@@ -1,7 +1,7 @@
 /** Sets up a server's pod network early if its pod CIDR is already known. */
 import { nodeIdentity, type PodNetwork } from "../../common/node.ts";
-import { preparePodNetwork } from "../../common/pod-network.ts";
-import { subprocesses } from "../../common/subprocesses.ts";
+import { preparePodNetwork } from "../../common/pod-network.host.ts";
+import { subprocesses } from "../../common/subprocesses.host.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import type { NodeFileCluster } from "../../config/data-directory/node-file.ts";
 import { firstNodeCidr } from "../../config/network/addresses.ts";

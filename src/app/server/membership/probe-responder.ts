@@ -1,6 +1,6 @@
 /** Responds when the leader asks whether this server can reach an unresponsive node. */
 import { ProbeResponder } from "#store/cluster/index.ts";
-import { nodeConnections } from "../../common/node-connections.ts";
+import { nodeConnections } from "../../common/node-connections.host.ts";
 import { defineComponent, stoppedBy } from "../../components/component.ts";
 import { store } from "../store/store.ts";
 

@@ -1,6 +1,6 @@
 /** Starts the upgrade agent when this server's replica shows an upgrade in progress. */
 import { watchUpgrade } from "#cluster/upgrade/index.ts";
-import { upgradeAgent } from "../../common/upgrade-agent.ts";
+import { upgradeAgent } from "../../common/upgrade-agent.host.ts";
 import { defineComponent, stoppedBy, whileRunning } from "../../components/component.ts";
 import { store } from "../store/store.ts";
 

@@ -1,12 +1,11 @@
 /** Controller, scheduler and store metrics. Every server exposes them, even when it is not the leader. */
 import { QueueMetrics, RequestMetrics } from "#api/client/index.ts";
 import { SchedulerMetrics } from "#control/scheduler/index.ts";
-import { subprocesses } from "../../common/subprocesses.ts";
+import { subprocesses } from "../../common/subprocesses.host.ts";
 import { defineComponent, started } from "../../components/component.ts";
-import { onHost } from "../../components/on-host.ts";
-import { processMetrics } from "../../subprocesses/process-metrics.ts";
+import { processMetrics } from "../../subprocesses/process-metrics.host.ts";
 import { store } from "../store/store.ts";
-import { storeMetrics } from "./metrics.ts";
+import { storeMetrics } from "./metrics.host.ts";
 
 export const componentMetrics = defineComponent({
   name: "component-metrics",
@@ -16,12 +15,11 @@ export const componentMetrics = defineComponent({
     const controllers = { queues: new QueueMetrics(), requests: new RequestMetrics(world.clock) };
     const scheduler = { attempts: new SchedulerMetrics(), requests: new RequestMetrics(world.clock) };
     const ofControllers = () => controllers.queues.format() + controllers.requests.format();
-    const ofStore = onHost(() => storeMetrics(store, config));
-    const ofProcess = onHost(processMetrics);
+    const ofStore = () => storeMetrics(store, config);
     subprocesses.metricsSources
-      .set("kube-controller-manager", () => ofControllers() + ofProcess())
-      .set("kube-scheduler", () => scheduler.attempts.format() + scheduler.requests.format() + ofProcess())
-      .set("etcd", async () => (await ofStore()) + ofProcess());
+      .set("kube-controller-manager", () => ofControllers() + processMetrics())
+      .set("kube-scheduler", () => scheduler.attempts.format() + scheduler.requests.format() + processMetrics())
+      .set("etcd", async () => (await ofStore()) + processMetrics());
     /** Also served by the API server, so that they can be scraped without extra ports. */
     const format = async () => ofControllers() + scheduler.attempts.format() + (await ofStore());
     return started({ controllers, scheduler, format });

@@ -18,7 +18,7 @@ import type { SavedSnapshot } from "../../admin-socket/methods.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { kubunVersion } from "../../config/version.ts";
-import type { NodeStore } from "../store/store.ts";
+import type { NodeStore } from "../store/node-store.ts";
 
 export interface ClusterSnapshotsOptions {
   readonly world: World;

@@ -1,18 +1,17 @@
 /** Blocks startup until this replica has caught up with everything that the cluster had committed. */
 import { rejoinAdvice } from "#cluster/membership/index.ts";
-import { cidrsOf, type Logger, sleep, untilAborted } from "#lib/base/index.ts";
+import { sleep, untilAborted } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
 import { startingNode } from "../../admin-socket/methods.ts";
 import { adminSocketServer, endNode, nodeIdentity } from "../../common/node.ts";
-import { subprocesses } from "../../common/subprocesses.ts";
+import { subprocesses } from "../../common/subprocesses.host.ts";
 import { defineComponent, finished } from "../../components/component.ts";
-import { onHost } from "../../components/on-host.ts";
 import { ownRunner } from "../../components/runner.ts";
-import { clusterPorts } from "../../config/network/cluster-ports.ts";
-import { withPreferredAddresses } from "../../config/network/preferred-addresses.ts";
+import { withPreferredAddresses } from "../../config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { store } from "./store.ts";
+import { releaseClusterPorts } from "./quorum.host.ts";
 
 const pollMs = 100;
 /** A message is printed after waiting this long. */
@@ -22,15 +21,6 @@ const announceMs = 1_000;
  * keeping it from reaching the other servers.
  */
 const suspicionMs = 5_000;
-
-export const releaseClusterPorts = onHost(async (config: NodeConfig, log: Logger): Promise<void> => {
-  if (config.disabled.has("proxy")) return;
-  // Imported lazily, because this process has no other use for the Service proxy's code.
-  const { releasePorts } = await import("#node/proxy/io.ts");
-  const ports = clusterPorts(config);
-  const count = cidrsOf(config.serviceCidr).reduce((sum, serviceCidr) => sum + releasePorts({ ports, serviceCidr }), 0);
-  if (count > 0) log.warn(`removed ${count} Service rules that redirected traffic between servers`);
-});
 
 export const quorum = defineComponent({
   name: "quorum",
@@ -92,7 +82,7 @@ export const quorum = defineComponent({
       await sleep(world.clock, pollMs);
     }
     // A machine that booted without a network would otherwise advertise a loopback address.
-    if (isAnnounced && !hasAddress(config) && hasAddressNow(config, others)) {
+    if (isAnnounced && !hasAddress(config) && hasAddress(withPreferredAddresses(config, others))) {
       context.endNode("readdressed");
       await untilAborted(new Promise(() => undefined), signal);
     }
@@ -112,7 +102,3 @@ async function isReadable(storage: Storage): Promise<boolean> {
 }
 
 const hasAddress = ({ preferredAddresses = [] }: NodeConfig): boolean => preferredAddresses.length > 0;
-
-const hasAddressNow = onHost((config: NodeConfig, servers: readonly ServerAddress[]) =>
-  hasAddress(withPreferredAddresses(config, servers)),
-);

@@ -1,41 +1,16 @@
 /** A server's store: its own Raft member, or an external etcd cluster. Both provide leader election. */
 import { totalmem } from "node:os";
-import { errorMessage, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
-import type { ClusterPki } from "#lib/pki/index.ts";
-import {
-  type Election,
-  type LeaderCallbacks,
-  LeaseElection,
-  readNodes,
-  type ServerAddress,
-  TermElection,
-} from "#store/cluster/index.ts";
-import { createEtcdStorage } from "#store/etcd/index.ts";
-import { type Member, openMember, type PeerTraffic, type SyncTimes } from "#store/member/index.ts";
-import type { Storage } from "#store/mvcc/index.ts";
+import { joinHostPort, splitHostPort } from "#lib/base/index.ts";
+import { readNodes, TermElection } from "#store/cluster/index.ts";
+import { openMember } from "#store/member/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
 import { defineComponent, started } from "../../components/component.ts";
-import { onHost } from "../../components/on-host.ts";
 import { ConfigError } from "../../config/config-error.ts";
-import type { DatastoreConfig, NodeConfig } from "../../config/node-config.ts";
-import { certificates } from "../certificates/certificates.ts";
-import { openReplicaIo, type ReplicaIo, type ReplicaOptions } from "./replica-io.ts";
-
-export interface NodeStore {
-  readonly storage: Storage;
-  /** Absent with an external etcd, as are `syncTimes` and `peerTraffic`. */
-  readonly member?: Member;
-  readonly syncTimes?: SyncTimes;
-  readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
-  /** Makes the member also try these addresses for the other servers, if they differ from those in the log. */
-  useServers(servers: readonly ServerAddress[]): Promise<void>;
-  /** Call this before leaving the cluster; otherwise the member's removal exits the process. */
-  expectRemoval(): void;
-  elect(callbacks: LeaderCallbacks): Election;
-  /** New connections to other members use these certificates. */
-  reload(pki: ClusterPki): void;
-  close(): Promise<void>;
-}
+import type { NodeConfig } from "../../config/node-config.ts";
+import { certificates } from "../certificates/certificates.host.ts";
+import { openReplicaIo, type ReplicaIo, type ReplicaOptions } from "./replica-io.host.ts";
+import type { NodeStore } from "./node-store.ts";
+import { describeEtcd, openEtcd } from "./external-etcd.host.ts";
 
 export const store = defineComponent({
   name: "store",
@@ -109,22 +84,3 @@ async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, i
     close: () => member.close(),
   };
 }
-
-const describeEtcd = ({ endpoints }: DatastoreConfig): string => `etcd at ${endpoints.join(", ")}`;
-
-const openEtcd = onHost(async (world: World, nodeName: string, datastore: DatastoreConfig): Promise<NodeStore> => {
-  const { endpoints, tls } = datastore;
-  const storage = await createEtcdStorage({ world, endpoints, ...(tls ? { tls } : {}) }).catch((error: unknown) => {
-    const why = errorMessage(error);
-    const advice = "check --datastore-endpoint and its certificates";
-    throw new ConfigError(`the ${describeEtcd(datastore)} does not answer (${why}); ${advice}`, { cause: error });
-  });
-  return {
-    storage,
-    useServers: async () => undefined,
-    expectRemoval: () => undefined,
-    elect: (callbacks) => new LeaseElection({ world, storage, name: nodeName, callbacks }),
-    reload: () => undefined,
-    close: () => storage.close(),
-  };
-});

@@ -4,7 +4,7 @@ import { cniPluginsAnnotation } from "#api/kubun/index.ts";
 import { repeat } from "#lib/base/index.ts";
 import { defineComponent, started } from "../../components/component.ts";
 import { hasRealPods } from "../../config/features.ts";
-import { connectToApi } from "../api-access.ts";
+import { connectToApi } from "../api-access.host.ts";
 import { allNodes } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";

@@ -4,7 +4,7 @@ import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import { agentLink } from "../agent-link.ts";
-import { connectToApi } from "../api-access.ts";
+import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { allNodes } from "./network.ts";

@@ -23,7 +23,7 @@ import { diskReservesOf } from "../../config/data-directory/disk-reserves.ts";
 import { readInstanceId } from "../../config/instance.ts";
 import { kubernetesVersion } from "../../config/version.ts";
 import { agentLink } from "../agent-link.ts";
-import { connectToApi } from "../api-access.ts";
+import { connectToApi } from "../api-access.host.ts";
 import { egressFactsOf } from "../egress-facts.ts";
 import { formatMemoryMetrics } from "../memory-metrics.ts";
 import { offlineCache } from "../offline-cache.ts";

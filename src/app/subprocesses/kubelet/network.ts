@@ -9,7 +9,7 @@ import { NftPolicyTable } from "#node/policy/io.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import { hasBuiltInNetwork } from "../../config/features.ts";
 import { clusterFamilies } from "../../config/network/addresses.ts";
-import { connectToApi } from "../api-access.ts";
+import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { PeerRoutes } from "./peer-routes.ts";
 import { containerRuntime } from "./runtime.ts";

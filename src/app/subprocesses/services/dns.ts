@@ -8,7 +8,7 @@ import { withCache } from "#node/offline-mode/index.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { hasDns, hasVirtualIps } from "../../config/features.ts";
 import { agentLink } from "../agent-link.ts";
-import { type ApiAccess, connectToApi } from "../api-access.ts";
+import { type ApiAccess, connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { sharedNodes } from "./proxy.ts";
 

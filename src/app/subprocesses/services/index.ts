@@ -2,7 +2,7 @@
 import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import { offlineCacheIn } from "../offline-cache.ts";
-import { processMetrics } from "../process-metrics.ts";
+import { processMetrics } from "../process-metrics.host.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
 import { httpProxyPorts, type HttpProxyPorts, loneAnnouncer, proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";

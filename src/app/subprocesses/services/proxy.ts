@@ -13,7 +13,7 @@ import { defineComponent, defineSlot, started } from "../../components/component
 import { hasBuiltInNetwork, lacksProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
 import { agentLink } from "../agent-link.ts";
-import { type ApiAccess, connectToApi } from "../api-access.ts";
+import { type ApiAccess, connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { startOutlierDetector } from "./outliers.ts";
 import type { NodeConfig } from "../../config/node-config.ts";

@@ -31,12 +31,6 @@ const nothing = () => undefined;
 export function standInsOf(boot: Boot, listeners: readonly NodeListener[], serving: Serving): readonly StandIn[] {
   const { machine, surroundings } = boot;
   const { onMessage } = surroundings;
-  const user = nodeUser(machine.name);
-  const kubeletClient = () =>
-    boot.clientFor({
-      user: machine.isServer ? user : { ...user, groups: ["system:nodes", "system:authenticated"] },
-      userAgent: "kubelet",
-    });
   return [
     // A simulated node has no offline cache, so it starts no pods while its servers are unreachable.
     standIn(app.offlineMode, () => started({ use: nothing, canStart: never })),
@@ -45,35 +39,53 @@ export function standInsOf(boot: Boot, listeners: readonly NodeListener[], servi
     standIn(app.firstAddresses, () => started(addressesOf(machine))),
     standIn(app.nodeConnections, () => started({ probe: (target: ProbeTarget) => probe(boot, target) })),
     standIn(app.snapshotWatch, () => started({ status: async () => ({ schedules: [], warnings: [] }) })),
-    standIn(app.encryption, ({ store: { storage } }) =>
-      started({
-        storage: onMessage ? observeWrites(storage, machine.name, onMessage) : storage,
-        lead: () => nothing,
-        unreadable: async () => [],
-        repairKeyFile: () => false,
-      }),
+    standIn(
+      app.encryption,
+      ({ store: { storage } }) =>
+        started({
+          storage: onMessage ? observeWrites(storage, machine.name, onMessage) : storage,
+          lead: () => nothing,
+          unreadable: async () => [],
+          repairKeyFile: () => false,
+        }),
+      { store: app.store },
     ),
-    standIn(app.apiListeners, ({ apiServer }) => {
-      serving.api = apiServer;
-      return finished;
-    }),
-    standIn(app.clientOfWorker, () => started(kubeletClient())),
+    standIn(
+      app.apiListeners,
+      ({ apiServer }) => {
+        serving.api = apiServer;
+        return finished;
+      },
+      { apiServer: app.apiServer },
+    ),
+    standIn(app.clientOfWorker, () => started(kubeletClient(boot))),
     standIn(app.servicesProcess, () => {
       serving.routing = new NodeRouting(boot, listeners);
       return finished;
     }),
     standIn(app.kubeletProcess, async () => {
-      serving.kubelet = await createSimulatedKubelet(boot, kubeletClient());
+      serving.kubelet = await createSimulatedKubelet(boot, kubeletClient(boot));
       await serving.kubelet.start();
       return finished;
     }),
   ];
 }
 
-/** Provides a stand-in for each host function that a component lists in `needs`. */
+function kubeletClient({ machine, clientFor }: Boot) {
+  const user = nodeUser(machine.name);
+  return clientFor({
+    user: machine.isServer ? user : { ...user, groups: ["system:nodes", "system:authenticated"] },
+    userAgent: "kubelet",
+  });
+}
+
+/** Provides the host functions that components list in `needs`, and the slots that host components would fill. */
 export function provideHostFunctions(runner: ComponentRunner, boot: Boot): void {
   const { machine, surroundings } = boot;
   const { rootCa, certificateSigner, tokenKeys } = surroundings.credentials;
+  if (!machine.isServer) runner.provide(app.nodeClient, kubeletClient(boot));
+  // Only host functions read this slot.
+  runner.provide(app.hostExtensions, undefined as never);
   runner.provide(app.preparePodNetwork, async (podCidr, { identity }) => {
     identity.setPodCidr(podCidr);
     return { podCidr, addresses: addressesOf(machine) };

@@ -1,0 +1,22 @@
+/** Reads the `--admission-control-config-file`, and the files that it refers to. */
+import { readdir, readFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { readAdmissionConfig } from "../../config/user-files/admission-config.ts";
+import { reviewServer } from "./access.host.ts";
+
+export function readConfigurations(file: string) {
+  const configurations = [...readAdmissionConfig(file)].map(([name, document]) => {
+    return [
+      name,
+      { document, reviewServer: (path: string) => reviewServer(resolve(dirname(file), path)), readManifests },
+    ] as const;
+  });
+  return new Map(configurations);
+}
+
+async function readManifests(folder: string) {
+  // Skip the hidden files and backups that editors leave.
+  const names = (await readdir(folder)).filter((name) => /^[^.].*\.(yaml|yml|json)$/i.test(name));
+  const paths = names.sort().map((name) => join(folder, name));
+  return Promise.all(paths.map(async (path) => ({ path, text: await readFile(path, "utf8") })));
+}

@@ -1,0 +1,89 @@
+/** The API server's access to the host. */
+import { readFileSync } from "node:fs";
+import { type ApiServer, type ApiServerOptions, createKubeletConnector, createWorkerThread } from "#apiserver/index.ts";
+import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
+import { readCertificateList } from "#cluster/certificates/index.ts";
+import { BinaryStore } from "#cluster/upgrade/io.ts";
+import { splitHostPort } from "#lib/base/index.ts";
+import { tryConnect } from "../../checks/try-connect.ts";
+import type { Environment, ValuesOf } from "../../components/component.ts";
+import { onHost } from "../../components/on-host.ts";
+import { apiEndpointsOf } from "../../config/data-directory/kubeconfig.ts";
+import { readNodeFile } from "../../config/data-directory/node-file.ts";
+import { serviceAccountIssuer } from "../../config/user-files/access-config.ts";
+import { kubernetesVersion, versionInfo } from "../../config/version.ts";
+import { frontProxyTls, kubeletClientTls, serviceAccountKeys } from "../certificates/tls-options.ts";
+import { nodeMetrics } from "../metrics/metrics.host.ts";
+import { scheduleMetrics } from "../snapshots/snapshot-schedule.ts";
+import { storeBytesMax } from "../store/store.ts";
+import { administrator, nodeState } from "./identities.ts";
+import { localClient } from "./local-client.host.ts";
+import { builtWebAssets } from "./web-assets.ts";
+import { apiServerNeeds } from "./api-server-needs.ts";
+
+type HostOptions = Partial<ApiServerOptions> & Pick<ApiServerOptions, "serviceAccounts" | "version" | "kubelet">;
+
+/**
+ * Returns the options that involve keys, files, threads or connections. `server` may be called only after the server
+ * exists.
+ */
+export const apiServerHostOptions = onHost(
+  (context: Environment & ValuesOf<typeof apiServerNeeds>, server: () => ApiServer): HostOptions => {
+    const { world, config, paths, identity, runner, certificates, store, snapshots, encryption, nodes } = context;
+    const { pki } = certificates;
+    const { storage, member } = store;
+    const binaries = new BinaryStore(paths.upgrade);
+    // An interrupted `agent upgrade` leaves its uploads behind.
+    binaries.removeUploads();
+    return {
+      serviceAccounts: serviceAccountKeys(certificates, serviceAccountIssuer(config)),
+      limits: { storeBytesMax: storeBytesMax(config) },
+      extension: (api) =>
+        createClusterApi({
+          world,
+          storage,
+          member,
+          pki,
+          client: localClient(api, { user: administrator, userAgent: "agent" }),
+          clusterId: identity.cluster.clusterId,
+          settings: identity.cluster.settings,
+          version: kubernetesVersion,
+          votersMax: config.votersMax,
+          nodeName: config.nodeName,
+          nodes,
+          users: context.users,
+          readEndpoints: () => apiEndpointsOf(readNodeFile(paths.node)!),
+          answersAt,
+          findLeaveBlockers: context.extensions.findLeaveBlockers,
+          nodeState: (name) => nodeState(api, name),
+          readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
+          readSnapshotSchedule: () => snapshots.status(),
+          binaries: config.disabled.has("upgrade") ? undefined : binaries,
+        }),
+      clusterId: identity.cluster.clusterId,
+      apiAddress: () => identity.cluster.apiAddress?.address,
+      mountedApis: context.extensions.mountedApis,
+      webAssets: config.disabled.has("web") ? undefined : builtWebAssets(),
+      version: versionInfo,
+      kubelet: createKubeletConnector(kubeletClientTls(pki)),
+      dialer: nodes.dialer,
+      isAccepted: (user) => isAccepted(storage, user),
+      userCertificates: context.users,
+      frontProxy: frontProxyTls(certificates),
+      workerThread: createWorkerThread({ fieldTracking: "all" }),
+      async moreMetrics(): Promise<string> {
+        const { nodes } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
+        const own = await nodeMetrics(store, context.loopLag.histogram(), runner.restarts, nodes);
+        const schedule = scheduleMetrics(await snapshots.status());
+        const client = localClient(server(), { user: administrator, userAgent: "agent" });
+        const listed = await Promise.all([context.componentMetrics.format(), context.extensions.formatMetrics(client)]);
+        return own + encryption.metrics() + schedule + listed.flat().join("");
+      },
+    };
+  },
+);
+
+async function answersAt(address: string): Promise<boolean> {
+  const { host, port } = splitHostPort(address);
+  return (await tryConnect({ address: host, port: Number(port) })) !== "none";
+}

@@ -1,0 +1,13 @@
+/** Measures the lag of the agent's event loop. */
+import { LoopLag } from "#lib/metrics/index.ts";
+import { defineHostComponent, started } from "../../components/component.ts";
+
+export const loopLag = defineHostComponent({
+  name: "event-loop-lag",
+  runsIn: "agent",
+  start({ world }) {
+    const lag = new LoopLag(world.clock);
+    lag.start();
+    return started(lag, () => lag.stop());
+  },
+});

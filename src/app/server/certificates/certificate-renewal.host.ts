@@ -1,0 +1,16 @@
+/** Keeps the certificates of a running server valid. */
+import { nodeIdentity, podNetwork } from "../../common/node.ts";
+import { defineHostComponent, started } from "../../components/component.ts";
+import { store } from "../store/store.ts";
+import { certificates, renewingServer } from "./certificates.host.ts";
+
+/** Provides the argument for `renewCertificates`. `nodeRecords` decides when to call it. */
+export const certificateRenewal = defineHostComponent({
+  name: "certificate-renewal",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, certificates, store, network: podNetwork },
+  start({ world, config, identity, certificates, store, network }) {
+    const { addresses } = network;
+    return started(renewingServer(store.storage, certificates, { world, config, identity, addresses }));
+  },
+});

@@ -1,0 +1,77 @@
+/** Follows the node records in the store. */
+import { type LiveCertificates, renewCertificates } from "#cluster/certificates/index.ts";
+import { NodeRecordWatcher } from "#cluster/membership/index.ts";
+import { followClockSteps, repeat } from "#lib/base/index.ts";
+import { publicKeyOf } from "#lib/pki/index.ts";
+import { keepReachedAddresses, serverAddresses } from "#store/cluster/index.ts";
+import { nodeIdentity, podNetwork } from "../../common/node.ts";
+import { defineHostComponent, started } from "../../components/component.ts";
+import { onHost } from "../../components/on-host.ts";
+import {
+  clusterExtensionOf,
+  formatKubeconfig,
+  serverUrl,
+  writeKubeconfig,
+} from "../../config/data-directory/kubeconfig.ts";
+import { certificateRenewal } from "../certificates/certificate-renewal.host.ts";
+import { certificates } from "../certificates/certificates.host.ts";
+import { credentialRotation } from "../certificates/credential-rotation.host.ts";
+import { store } from "../store/store.ts";
+
+/** How often certificates are checked. Polling also copes with changes of the system clock. */
+const renewalPeriodMs = 60_000;
+
+/** Updates the certificates, `node.json` and the admin kubeconfig when nodes join or leave. */
+export const nodeRecords = defineHostComponent({
+  name: "node-records",
+  runsIn: "agent",
+  needs: {
+    identity: nodeIdentity,
+    store,
+    certificates,
+    renewal: certificateRenewal,
+    rotation: credentialRotation,
+    network: podNetwork,
+  },
+  start({ world, config, paths, print, identity, store, certificates: { pki, follow }, renewal, rotation, network }) {
+    const writeAdminKubeconfig = (): void => {
+      const servers = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
+      const text = formatKubeconfig({
+        server: network.addresses.server,
+        ca: pki.ca.trusted,
+        client: pki.admin,
+        user: "kubernetes-admin",
+        context: "kubun",
+        others: servers.map(({ name, address, port }) => ({ name, server: serverUrl(address, port) })),
+        extension: clusterExtensionOf(identity.cluster),
+      });
+      for (const path of new Set([paths.kubeconfig, config.kubeconfigPath])) writeKubeconfig(path, text);
+    };
+    writeAdminKubeconfig();
+    print("kubeconfig", config.kubeconfigPath);
+
+    const records = new NodeRecordWatcher({
+      world,
+      storage: store.storage,
+      async onNodes(nodes) {
+        await rotation.refresh();
+        await renewCertificates(renewal, nodes);
+        const listed = serverAddresses(nodes, undefined).filter(({ name }) => name !== config.nodeName);
+        const servers = keepReachedAddresses({ known: identity.cluster.servers, listed });
+        identity.changeCluster({ servers });
+        await store.useServers(servers);
+        writeAdminKubeconfig();
+      },
+    });
+    const stack = new AsyncDisposableStack();
+    records.start();
+    stack.defer(() => records.stop());
+    stack.defer(follow(["admin"], writeAdminKubeconfig));
+    stack.defer(identity.followServers(() => records.refresh()));
+    stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
+    stack.defer(followClockSteps(world.clock, () => records.refresh()));
+    return started(records, stack);
+  },
+});
+
+export const publicNodeKey = onHost(({ pki }: LiveCertificates): string | undefined => publicKeyOf(pki.nodeKey));

@@ -1,0 +1,61 @@
+/** Records the credentials that this server issues outside the API, and acts on revocations. */
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { kubeletKeysClaim } from "#apiserver/index.ts";
+import type { RenewingServer } from "#cluster/certificates/index.ts";
+import { type CredentialRegistry, followPrefix, removeRevokedGrants } from "#cluster/users/index.ts";
+import { removeDurablySync } from "#lib/base/io.ts";
+import { identifyCertificate } from "#lib/pki/index.ts";
+import { nodePrefix, readNodes } from "#store/cluster/index.ts";
+import { defineHostComponent, stoppedBy } from "../../components/component.ts";
+import { apiServer } from "../api/api-server.ts";
+import { administrator } from "../api/identities.ts";
+import { certificateRenewal } from "../certificates/certificate-renewal.host.ts";
+import { credentialRegistry } from "./credential-registry.host.ts";
+
+export const revocations = defineHostComponent({
+  name: "revocations",
+  runsIn: "agent",
+  needs: { registry: credentialRegistry, apiServer, renewal: certificateRenewal },
+  async start({ world, config: { nodeName }, paths, registry, apiServer, renewal }) {
+    const { storage, certificates } = renewal;
+    await using stack = new AsyncDisposableStack();
+    for (const prefix of [nodePrefix, kubeletKeysClaim("")]) {
+      stack.defer(await followPrefix({ world, storage }, prefix, () => apiServer.reviewStreams()));
+    }
+    stack.defer(registry.onReconcile(() => apiServer.reviewStreams()));
+    stack.defer(registry.onReconcile(() => keepAdminCertificate(registry, renewal, world.clock.now())));
+    stack.defer(registry.onReconcile(() => recordPending(registry, paths.pendingCredentials, nodeName)));
+    stack.defer(removeRevokedGrants(world, apiServer.clientFor({ user: administrator, userAgent: "agent" }), registry));
+    stack.defer(certificates.follow(["admin"], () => registry.reconcileSoon()));
+    registry.reconcileSoon();
+    return stoppedBy(stack.move());
+  },
+});
+
+/** Replaces the certificate and key in `admin.kubeconfig` if they were revoked, and records the current certificate. */
+async function keepAdminCertificate(
+  registry: CredentialRegistry,
+  server: RenewingServer,
+  nowMs: number,
+): Promise<void> {
+  const { certificates, folder, storage, nodeName } = server;
+  const { pki } = certificates;
+  if (registry.isRevoked(identifyCertificate(pki.admin.certificate).digest)) {
+    await certificates.exclusively(async () => {
+      folder.remove("admin.crt");
+      certificates.replace(await server.load(await readNodes(storage, true)));
+    });
+  }
+  await registry.record(pki.admin.certificate, { source: "server", issuedBy: nodeName, createdMs: nowMs });
+}
+
+/** Moves the certificates that `agent kubeconfig` left in `directory` into the store. */
+async function recordPending(registry: CredentialRegistry, directory: string, nodeName: string): Promise<void> {
+  const files = existsSync(directory) ? readdirSync(directory).filter((name) => name.endsWith(".crt")) : [];
+  for (const path of files.map((name) => join(directory, name))) {
+    const createdMs = Math.floor(statSync(path).mtimeMs);
+    await registry.record(readFileSync(path, "utf8"), { source: "kubeconfig", issuedBy: nodeName, createdMs });
+    removeDurablySync(path);
+  }
+}
