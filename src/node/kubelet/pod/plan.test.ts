@@ -626,3 +626,18 @@ describe("after any sequence of events", () => {
     );
   });
 });
+
+test("an init container that succeeds is done, even if a restart rule matches", () => {
+  const restartPolicyRules = [{ action: "Restart", exitCodes: { operator: "NotIn", values: [1] } }];
+  const machine = new Machine({ initContainers: [container("init", { restartPolicy: "Never", restartPolicyRules })] });
+  machine.settle();
+  machine.exit("init", 0);
+  machine.settle();
+  expect(machine.transcript.slice(2)).toEqual(["start init#0", "start app#0"]);
+});
+
+test("an unmet readiness gate has upstream's reason", () => {
+  const machine = new Machine({ readinessGates: [{ conditionType: "example.com/gate" }] });
+  machine.settle();
+  expect(machine.status().conditions!.find(({ type }) => type === "Ready")!.reason).toBe("ReadinessGatesNotReady");
+});

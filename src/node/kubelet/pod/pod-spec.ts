@@ -59,10 +59,10 @@ export const graceSecondsOf = (pod: Pod): number =>
 export function shouldRestart(pod: Pod, { container, role }: ContainerWithRole, exitCode: number): boolean {
   if (role === "ephemeral") return false;
   if (role === "sidecar") return true;
-  if (restartActionOf(container, exitCode) !== undefined) return true;
-  const policy = container.restartPolicy ?? specOf(pod).restartPolicy ?? "Always";
   // An init container that succeeded is never restarted.
   if (role === "init" && exitCode === 0) return false;
+  if (restartActionOf(container, exitCode) !== undefined) return true;
+  const policy = container.restartPolicy ?? specOf(pod).restartPolicy ?? "Always";
   return policy === "Always" || (policy === "OnFailure" && exitCode !== 0);
 }
 

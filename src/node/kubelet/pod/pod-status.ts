@@ -250,5 +250,5 @@ function readyCondition(pod: Pod, containersReady: OwnCondition): OwnCondition {
     return [`the status of pod readiness gate "${conditionType}" is not "True", but ${condition.status}`];
   });
   if (problems.length === 0) return { type: "Ready", isTrue: true };
-  return { type: "Ready", isTrue: false, reason: "ReadinessGatesNotMet", message: problems.join(", ") };
+  return { type: "Ready", isTrue: false, reason: "ReadinessGatesNotReady", message: problems.join(", ") };
 }
