@@ -8,6 +8,8 @@ import { message as messageType, string } from "#lib/grpc/index.ts";
 import { type HttpProbeRequest, type HttpProbeResponse, NotTlsError } from "../host.ts";
 
 const bodyBytesMax = 10 * 1024;
+/** The default of 16 KiB would fail healthy servers that send long policies or lists of cache tags. */
+const headerBytesMax = 256 * 1024;
 
 /** Avoids `fetch`, which honors proxy settings and keeps connections open. */
 export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<HttpProbeResponse> {
@@ -20,6 +22,7 @@ export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<
     const outgoing = (isTls ? requestHttps : requestHttp)(url, {
       method: "GET",
       agent: false,
+      maxHeaderSize: headerBytesMax,
       headers: { Connection: "close", ...groupedHeaders(headers) },
       // Shell one-liner servers omit the CR in line endings, which upstream accepts. This is safe because the
       // connection is not reused.

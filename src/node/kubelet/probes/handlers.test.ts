@@ -49,3 +49,17 @@ test("a 3xx status that is no redirect succeeds with a warning", async () => {
   const outcome = await runHandler({ host } as unknown as HandlerDependencies, { httpGet: { port: 80 } }, target);
   expect(outcome).toMatchObject({ ok: true, isDoubtful: true });
 });
+
+test.each([
+  ["http://localhost:8080/health?full", "/health?full"],
+  ["//health", "/"],
+  ["check?url=http://db/", "/check?url=http://db/"],
+])("the probe path %s requests %s", (path, expected) => {
+  expect(httpRequestOf({ port: 80, path }, target).url).toBe(`http://192.0.2.1:80${expected}`);
+});
+
+test("a probe accepts large response headers", async () => {
+  const headers = { "Content-Security-Policy": "a".repeat(40_000) };
+  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("", { headers }) });
+  expect(await httpGet({ url: server.url.href, headers: [], timeoutMs: 60_000 })).toMatchObject({ status: 200 });
+});

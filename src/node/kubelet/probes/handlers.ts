@@ -232,7 +232,8 @@ export function httpRequestOf(
   const scheme = (action.scheme ?? "HTTP").toLowerCase();
   const host = action.host || podIp;
   const authority = host.includes(":") ? `[${host}]` : host;
-  const path = action.path ?? "/";
+  // As upstream, the path may be a URL, whose scheme and host are ignored.
+  const path = (action.path ?? "/").replace(/^(https?:)?\/\/[^/?#]+/i, "");
   const url = `${scheme}://${authority}:${portOf(container, action.port)}${path.startsWith("/") ? path : `/${path}`}`;
   const given = action.httpHeaders ?? [];
   const has = (name: string) => given.some((each) => each.name.toLowerCase() === name);
