@@ -336,6 +336,24 @@ test("a mounted volume grows when its claim says so, and a refusal is written in
   });
 });
 
+test("a volume grows for an older resizer, which only sets a condition", async () => {
+  await using s = await start();
+  const { t, client, driver } = s;
+  await s.bind();
+  await t.createPod("user", user);
+  await t.untilPhase("user", "Running");
+  const claim = async () => (await client.get(persistentVolumeClaims, claimName)).status!;
+  const capacity = { storage: "2Gi" };
+  const conditions = [{ type: "FileSystemResizePending", status: "True" }];
+  driver.onCall.expand = () => Promise.reject(new RpcError("NotFound", "no device"));
+  await client.patch(persistentVolumes, { name: "pv" }, { spec: { capacity } }, { type: "merge" });
+  await client.patch(persistentVolumeClaims, claimName, { status: { conditions } }, status);
+  await s.pass(() => s.hasEvent("user", "no device"));
+  delete driver.onCall.expand;
+  await s.pass(async () => (await claim()).capacity!["storage"] === "2Gi");
+  expect(await claim()).toEqual({ phase: "Bound", capacity });
+});
+
 test("an expansion that keeps failing is given up when the claim asks for less", async () => {
   await using s = await start();
   const { t, client, driver } = s;

@@ -8,7 +8,7 @@
  *
  * @see k8s.io/kubernetes/pkg/volume/util/operationexecutor
  */
-import { formatTime, semanticallyEqual, setCondition, storageBytes } from "#api/index.ts";
+import { findCondition, formatTime, semanticallyEqual, setCondition, storageBytes } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeClaim, PersistentVolumeClaimStatus } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
@@ -18,8 +18,14 @@ const { persistentVolumeClaims, persistentVolumes } = resourceReferences;
 
 const resizeConditions = ["Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError"];
 
-const isPending = ({ status }: PersistentVolumeClaim): boolean =>
-  ["NodeResizePending", "NodeResizeInProgress"].includes(status?.allocatedResourceStatuses?.["storage"] ?? "");
+/** A resizer without KEP-1790 sets only a condition, and would never reset a state that the node has written. */
+const isFromOlderResizer = ({ status }: PersistentVolumeClaim): boolean =>
+  !status?.allocatedResourceStatuses?.["storage"] &&
+  findCondition(status?.conditions, "FileSystemResizePending")?.status === "True";
+
+const isPending = (claim: PersistentVolumeClaim): boolean =>
+  isFromOlderResizer(claim) ||
+  ["NodeResizePending", "NodeResizeInProgress"].includes(claim.status?.allocatedResourceStatuses?.["storage"] ?? "");
 
 /**
  * The first node to expand a shared volume marks the claim's expansion as complete. Other nodes expand when they see
@@ -58,7 +64,7 @@ export async function expandOnNode({
     if (!isFirst || semanticallyEqual(status, claim.status)) return;
     claim = await client.update(persistentVolumeClaims, { ...claim, status }, { subresource: "status" });
   };
-  await report({ allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
+  if (!isFromOlderResizer(claim)) await report({ allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
   try {
     // The resizer accepts a lowered request only after the previous request has been marked infeasible.
     const isWithdrawn = storageBytes(claim.spec!.resources?.requests) < storageBytes(claim.status?.allocatedResources);
@@ -66,6 +72,7 @@ export async function expandOnNode({
   } catch (error) {
     // The claim's expansion is complete, so this driver needs no step on the node.
     if (!isFirst && error instanceof InfeasibleError) return storageBytes(volume.spec!.capacity);
+    if (isFromOlderResizer(claim)) throw error;
     // Every claim update triggers another attempt, so write only the first failure, even if the message changes.
     const isInfeasible = error instanceof InfeasibleError;
     if (!isInfeasible && claim.status?.conditions?.some(({ type }) => type === "NodeResizeError")) throw error;
