@@ -164,6 +164,23 @@ describe("eviction", () => {
     expect((await node.pod("free"))?.status?.phase).toBe("Running");
   });
 
+  test("a restarted container gets its whole storage limit again", async () => {
+    await using node = await startKubelet();
+    const { runtime } = node;
+    const resources = { limits: { "ephemeral-storage": "10Mi" } };
+    await node.createPod("p", { containers: [{ name: "app", image: "busybox:1.36", resources }] });
+    const first = await containerOf(node, await node.untilPhase("p", "Running"));
+    runtime.setUsage(first, { bytes: 6 * 2 ** 20 });
+    runtime.exit(first, 1);
+    await node.until("p", (pod) => pod?.status?.containerStatuses?.[0]?.restartCount === 1);
+    const second = (await runtime.listContainers()).find(({ id }) => id !== first)!.id;
+    runtime.setUsage(second, { bytes: 6 * 2 ** 20 });
+    await node.world.advance(minuteMs);
+    expect((await node.pod("p"))?.status?.reason).toBeUndefined();
+    runtime.setUsage(second, { bytes: 11 * 2 ** 20 });
+    await node.untilPhase("p", "Failed");
+  });
+
   test("a sidecar's storage limit adds to the pod's, and is enforced", async () => {
     await using node = await startKubelet();
     const limited = (name: string, limit: string) => ({

@@ -43,7 +43,10 @@ export function createMeasurePod({
     const { containers } = await runtimeCache.pod(uid);
     // The instances of a container are summed, because exited ones still use disk space.
     const uses = new Map(
-      containers.map(({ name }) => [name, { name, memoryBytes: 0, processes: 0, layer: nothing, logs: nothing }]),
+      containers.map(({ name }) => [
+        name,
+        { name, memoryBytes: 0, processes: 0, layer: nothing, logs: nothing, largestInstanceBytes: 0 },
+      ]),
     );
     const usage = { containers: [...uses.values()], volumes: new Map<string, DiskSpace>(), shared: nothing };
     if (what.type === "memoryAndProcesses") {
@@ -57,6 +60,11 @@ export function createMeasurePod({
     const walk = { pauseMs: what.pauseMs, entriesMax };
     const generated = generatedPathsOf(podDirectory(uid));
     const sharedPaths = new Set([generated.hosts]);
+    const instanceBytes = new Map<string, number>();
+    const chargeInstance = (id: string, use: { largestInstanceBytes: number }, bytes: number): void => {
+      instanceBytes.set(id, (instanceBytes.get(id) ?? 0) + bytes);
+      use.largestInstanceBytes = Math.max(use.largestInstanceBytes, instanceBytes.get(id)!);
+    };
     for (const { id, name, attempt } of containers) {
       const disk = await runtime.containerDiskUsage(id, walk).catch(ignoreRemoved);
       if (disk === undefined) continue;
@@ -64,6 +72,7 @@ export function createMeasurePod({
       const message = await host.diskUsage(terminationMessageFile(podDirectory(uid), name, attempt), walk);
       use.layer = plus(use.layer, disk.layer);
       use.logs = [disk.logs, message].reduce(plus, use.logs);
+      chargeInstance(id, use, disk.layer.bytes + disk.logs.bytes + message.bytes);
       for (const path of disk.addedMounts ?? []) sharedPaths.add(path);
     }
     for (const path of sharedPaths) usage.shared = plus(usage.shared, await host.diskUsage(path, walk));
@@ -76,8 +85,10 @@ export function createMeasurePod({
       const volume = emptyDirs.find(({ path }) => `${mountRoot}/`.includes(`${path.slice(path.indexOf(uid))}/`));
       const use = uses.get(containers.find(({ id }) => id === containerId)?.name ?? "");
       if (volume) usage.volumes.set(volume.name, plus(usage.volumes.get(volume.name)!, file));
-      else if (use) use.layer = plus(use.layer, file);
-      else usage.shared = plus(usage.shared, file);
+      else if (use) {
+        use.layer = plus(use.layer, file);
+        chargeInstance(containerId!, use, bytes);
+      } else usage.shared = plus(usage.shared, file);
     }
     return what.countsWrites ? { ...usage, writtenBytes: await host.writtenBytes(uid) } : usage;
   };

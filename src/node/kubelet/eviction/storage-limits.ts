@@ -7,7 +7,7 @@ import { canonicalQuantity, formatQuantity, isEmptyDirOnDisk, quantityFromValue 
 import { podAmounts } from "#api/quota/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
-import { type PodUsage, usageOf } from "./usage.ts";
+import { type ContainerUse, type PodUsage, usageOf } from "./usage.ts";
 
 const resource = "ephemeral-storage";
 
@@ -19,6 +19,9 @@ export function hasStorageLimit(pod: Pod): boolean {
     volumes.some(({ emptyDir }) => isEmptyDirOnDisk(emptyDir) && units(emptyDir?.sizeLimit) > 0)
   );
 }
+
+const allBytesOf = ({ layer, logs }: ContainerUse): number => layer.bytes + logs.bytes;
+const limitedBytesOf = (use: ContainerUse): number => use.largestInstanceBytes ?? allBytesOf(use);
 
 /** Returns upstream's message for the first limit that the pod exceeds, if any. */
 export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
@@ -35,14 +38,15 @@ export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
   }));
   const total = podAmounts(pod, "limits").get(resource);
   const totalBytes = units(total && formatQuantity(total));
-  const used = usageOf(usage, { signal: "nodefs.available", hasDedicatedImageFs: false });
+  const exempt = usage.containers.reduce((sum, each) => sum + allBytesOf(each) - limitedBytesOf(each), 0);
+  const used = usageOf(usage, { signal: "nodefs.available", hasDedicatedImageFs: false }) - exempt;
   if (totalBytes > 0 && used > totalBytes) {
     const text = formatQuantity(quantityFromValue(totalBytes, "BinarySI"));
     return `Pod ephemeral local storage usage exceeds the total limit of containers ${text}. `;
   }
   for (const { name, text } of limits) {
     const container = usage.containers.find((each) => each.name === name);
-    if (!container || units(text) === 0 || container.layer.bytes + container.logs.bytes <= units(text)) continue;
+    if (!container || units(text) === 0 || limitedBytesOf(container) <= units(text)) continue;
     return `Container ${name} exceeded its local ephemeral storage limit "${canonicalQuantity(text!)}". `;
   }
   return undefined;

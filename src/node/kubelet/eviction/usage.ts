@@ -11,6 +11,8 @@ export interface ContainerUse extends ContainerDiskSpace {
   readonly memoryBytes: number;
   /** Includes threads. */
   readonly processes: number;
+  /** Disk usage of the largest instance. Limits count only this, so that a restart does not cause an eviction. */
+  readonly largestInstanceBytes?: number;
 }
 
 export interface PodUsage {
