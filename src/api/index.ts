@@ -41,6 +41,7 @@ export { defaultPodTemplate } from "./kinds/core/v1/pod/defaults.ts";
 export * from "./kinds/core/v1/pod/container-options.ts";
 export * from "./kinds/core/v1/pod/loopback.ts";
 export * from "./kinds/core/v1/service/annotations.ts";
+export * from "./kinds/core/v1/service/load-balancer.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
 export { classOfResource, deviceResources, extendedClaimAnnotation } from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";

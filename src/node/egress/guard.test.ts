@@ -4,10 +4,11 @@ import type { Service } from "#api/types/core.v1.ts";
 import { cidrOf } from "#lib/base/index.ts";
 import { EgressGuard } from "./guard.ts";
 
-function refusalFor({ metadata, spec }: Partial<Service>): string | undefined {
+function refusalFor({ metadata, spec, status = {} }: Partial<Service>, address = "10.43.0.5"): string | undefined {
   const service: Service = {
     metadata: { namespace: "shop", name: "web", ...metadata },
     spec: { selector: { app: "web" }, clusterIPs: ["10.43.0.5"], ports: [{ port: 80 }], ...spec },
+    status,
   };
   const guard = new EgressGuard({
     clock: { monotonicMs: () => 0 },
@@ -19,7 +20,7 @@ function refusalFor({ metadata, spec }: Partial<Service>): string | undefined {
     services: () => [service],
     hasNetworkPolicies: () => false,
   });
-  return guard.checkFor({ namespace: "tenant" })("10.43.0.5", 80);
+  return guard.checkFor({ namespace: "tenant" })(address, 80);
 }
 
 test("source ranges protect a Service from other namespaces, as a field and as an annotation", () => {
@@ -27,4 +28,12 @@ test("source ranges protect a Service from other namespaces, as a field and as a
   expect(refusalFor({ spec: { loadBalancerSourceRanges: ["192.0.2.0/24"] } })).toContain("source ranges");
   const annotations = { [sourceRangesAnnotation]: "192.0.2.0/24" };
   expect(refusalFor({ metadata: { annotations } })).toContain("source ranges");
+});
+
+test("source ranges protect an address that another controller has assigned", () => {
+  const status = {
+    loadBalancer: { ingress: [{ ip: "203.0.113.1", ports: [{ port: 80, protocol: "TCP" as const }] }] },
+  };
+  const spec = { loadBalancerSourceRanges: ["192.0.2.0/24"] };
+  expect(refusalFor({ spec, status }, "203.0.113.1")).toContain("source ranges");
 });

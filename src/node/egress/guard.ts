@@ -2,7 +2,7 @@
  * Decides where a node may connect on behalf of a namespace. This check is needed because NetworkPolicies do not apply
  * to the node itself (decision 0140).
  */
-import { sourceRangesOf } from "#api/index.ts";
+import { hasBuiltInBalancer, sourceRangesOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import {
   type AddressCheck,
@@ -138,9 +138,12 @@ const isRestricted = (service: Service, hasNetworkPolicies: ClusterFacts["hasNet
   hasNetworkPolicies(service.metadata.namespace!) || sourceRangesOf(service).length > 0;
 
 /** Returns the Service's keys in `Snapshot.services`. */
-function frontendsOf({ spec, status }: Service): readonly string[] {
+function frontendsOf(service: Service): readonly string[] {
+  const { spec, status } = service;
   const ingress = status?.loadBalancer?.ingress ?? [];
-  const dedicated = ingress.filter(({ ports }) => !ports?.length).map(({ ip = "" }) => ip);
+  const dedicated = ingress
+    .filter(({ ports }) => !ports?.length || !hasBuiltInBalancer(service))
+    .map(({ ip = "" }) => ip);
   const addresses = [...(spec?.clusterIPs ?? []), ...(spec?.externalIPs ?? []), ...dedicated].flatMap(
     (each) => dialedForm(each) ?? [],
   );

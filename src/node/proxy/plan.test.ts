@@ -104,7 +104,8 @@ describe("frontends", () => {
       { port: 82, protocol: "TCP" as const, error: "kubun.dev/PortInUse" },
     ];
     const ingress = ["203.0.113.1", "203.0.113.2"].map((ip) => ({ ip, ports: given }));
-    web.status = { loadBalancer: { ingress } };
+    const condition = { type: "kubun.dev/LoadBalancer", status: "True", reason: "Balanced" } as const;
+    web.status = { loadBalancer: { ingress }, conditions: [{ ...condition, message: "", lastTransitionTime: "" }] };
     const ownAddresses = ["203.0.113.1", "10.0.0.1", "node-1"];
     const planned = planService(web, [], { ...options, ownAddresses, yieldedPorts: [80] })
       .filter(({ address }) => !address.startsWith("10.43."))
@@ -115,6 +116,12 @@ describe("frontends", () => {
       "203.0.113.1/TCP/81 yields",
       "10.0.0.1/TCP/81 yields",
     ]);
+  });
+
+  test("another controller's address is served even if its status lists ports", () => {
+    const web = service("web", "10.43.0.80", [{}], { type: "LoadBalancer" });
+    web.status = { loadBalancer: { ingress: [{ ip: "192.0.2.60", ports: [{ port: 80, protocol: "TCP" }] }] } };
+    expect(plan(web)).toContain("192.0.2.60/TCP/80 → reject");
   });
 
   test("session affinity has upstream's default timeout", () => {

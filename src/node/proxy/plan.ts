@@ -17,7 +17,14 @@
  * @see k8s.io/kubernetes/pkg/proxy
  */
 import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
-import { allPortsAnnotation, familiesOf, keyOf, onLoopbackAnnotation, sourceRangesOf } from "#api/index.ts";
+import {
+  allPortsAnnotation,
+  familiesOf,
+  hasBuiltInBalancer,
+  keyOf,
+  onLoopbackAnnotation,
+  sourceRangesOf,
+} from "#api/index.ts";
 import type { Endpoint, EndpointHints, EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { LoadBalancerIngress, Service, ServicePort } from "#api/types/core.v1.ts";
 
@@ -246,14 +253,15 @@ const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
   canonicalIpsOf(addresses, family).filter((address) => address !== anyAddress[family]);
 
 /**
- * Returns the load balancer addresses at which this node serves the port. An address whose status lists ports is a node
- * address, shared among Services and host processes. Only the node with that address has rules for it.
+ * Returns the load balancer addresses at which this node serves the port. A node address whose status lists ports is
+ * shared among Services and host processes. Only the node with that address has rules for it.
  */
 function balancedAddresses(
-  { metadata, spec, status }: Service,
+  service: Service,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
   { ownAddresses = [], yieldedPorts = [], family }: PlanOptions,
 ): (Pick<Frontend, "address"> & Pick<Frontend, "yieldsToHostListeners">)[] {
+  const { metadata, spec, status } = service;
   if (spec?.type !== "LoadBalancer") return [];
   const ingress = (status?.loadBalancer?.ingress ?? []).filter(({ ipMode }) => ipMode !== "Proxy");
   const isGiven = ({ ports }: LoadBalancerIngress) =>
@@ -265,7 +273,9 @@ function balancedAddresses(
     address,
     ...(protocol === "TCP" && yieldedPorts.includes(port) ? {} : { yieldsToHostListeners: true }),
   }));
-  const dedicated = ingress.filter(({ ports }) => !ports?.length).map(({ ip = "" }) => ip);
+  const isDedicated = ({ ip = "", ports }: LoadBalancerIngress) =>
+    !ports?.length || !(hasBuiltInBalancer(service) || ownAddresses.includes(ip));
+  const dedicated = ingress.filter(isDedicated).map(({ ip = "" }) => ip);
   return [...ofFamily(dedicated, family).map((address) => ({ address })), ...shared];
 }
 

@@ -7,6 +7,8 @@ import {
   announcersOf,
   findCondition,
   formatTime,
+  hasBuiltInBalancer,
+  loadBalancerCondition,
   removeCondition,
   semanticallyEqual,
   setCondition,
@@ -23,17 +25,15 @@ export interface ServiceChange {
 
 /** Blocks a Service's removal until its addresses are released. */
 const cleanupFinalizer = "service.kubernetes.io/load-balancer-cleanup";
-/** Marks the Services that this controller manages, and explains why one has no address. */
-const conditionType = "kubun.dev/LoadBalancer";
 
 /** Returns undefined if nothing changes. */
 export function planStatus(service: Service, balance: Balance, nowMs: number): ServiceChange | undefined {
   const { metadata, status } = service;
   const { ingress, problem, announcers = [] } = balance;
-  const before = findCondition(status?.conditions, conditionType);
+  const before = findCondition(status?.conditions, loadBalancerCondition);
   const at = formatTime(nowMs);
   const condition = {
-    type: conditionType,
+    type: loadBalancerCondition,
     ...(ingress.length > 0
       ? ({ status: "True", reason: problem === undefined ? "Balanced" : "Impaired" } as const)
       : ({ status: "False", reason: balance.isRefused ? "PortInUse" : "Pending" } as const)),
@@ -75,7 +75,7 @@ export function planStatus(service: Service, balance: Balance, nowMs: number): S
  */
 export function planRelease(service: Service): ServiceChange {
   const { metadata, status } = service;
-  const conditions = removeCondition(status?.conditions, conditionType);
+  const conditions = removeCondition(status?.conditions, loadBalancerCondition);
   return {
     next: {
       ...service,
@@ -105,12 +105,11 @@ export type Responsibility = "balance" | "release" | "none";
  * earlier.
  */
 export function responsibilityFor(service: Service, isOn: boolean): Responsibility {
-  const { metadata, spec, status } = service;
+  const { metadata, spec } = service;
   const isBalancer = spec?.type === "LoadBalancer";
   if (isBalancer && spec.loadBalancerClass !== undefined) return "none";
   if (isOn && isBalancer && metadata.deletionTimestamp === undefined) return "balance";
-  const isOurs = findCondition(status?.conditions, conditionType) !== undefined;
-  return isOurs || (isOn && hasFinalizer(service)) ? "release" : "none";
+  return hasBuiltInBalancer(service) || (isOn && hasFinalizer(service)) ? "release" : "none";
 }
 
 const hasFinalizer = ({ metadata }: Service): boolean => metadata.finalizers?.includes(cleanupFinalizer) === true;
