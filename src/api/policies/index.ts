@@ -12,3 +12,4 @@ export { compileMatchConditions, conditionsMatch, type MatchConditions } from ".
 export { type CompiledValidatingPolicy, compileValidatingPolicy, evaluateValidatingPolicy } from "./validating.ts";
 export { type CompiledMutatingPolicy, compileMutatingPolicy, mutate } from "./mutating.ts";
 export { type KindType, typeWarnings } from "./type-warnings.ts";
+export { objectValue } from "./object-value.ts";

@@ -11,15 +11,14 @@ import {
 } from "#api/index.ts";
 import type { MutatingAdmissionPolicySpec, Mutation } from "#api/types/admissionregistration.v1.ts";
 import {
-  SharedBudget,
   applyConfigurationType,
   checkStructNames,
   dynType,
   EvaluationError,
-  fromJson,
   jsonPatchType,
   listType,
   OutOfBudgetError,
+  SharedBudget,
   StructValue,
   toJson,
   type Value,
@@ -37,6 +36,7 @@ import {
 } from "./expression.ts";
 import { compileMatchConditions, type MatchConditions } from "./match-conditions.ts";
 import { eachProblem, problemsOf } from "./problems.ts";
+import { objectValue } from "./object-value.ts";
 
 interface CompiledMutation {
   readonly patchType: string;
@@ -99,7 +99,7 @@ export function* mutate(
   const failures: string[] = [];
   let object = original;
   for (const mutation of mutations) {
-    const outside: Variables = Object.create(of.variables, { object: { value: fromJson(object, dynType) } });
+    const outside: Variables = Object.create(of.variables, { object: { value: objectValue(object, of.type) } });
     const budget = new SharedBudget();
     try {
       const value = run(mutation.expression, withComposition(composition, outside, budget), budget);

@@ -9,7 +9,7 @@ import {
   ResourceCheck,
   type Variables,
 } from "#api/cel/index.ts";
-import { namespaceType, requestType } from "#api/policies/index.ts";
+import { namespaceType, objectValue, requestType } from "#api/policies/index.ts";
 import { serviceAccountUser } from "../authn/service-account-tokens.ts";
 import type { Attributes } from "../authz/attributes.ts";
 import { decideAtOnce } from "./awaited-decisions.ts";
@@ -17,6 +17,7 @@ import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 import { givenName } from "./matching.ts";
 import type { VersionedRequest } from "./versioned-request.ts";
 import { reviewOf } from "./webhooks/review.ts";
+import { typeOfObject } from "./kinds.ts";
 
 /**
  * Builds each variable lazily, because most expressions read only a few. Evaluate the expressions inside `whenDecided`.
@@ -32,9 +33,10 @@ export async function requestVariables(
   const decide = decideAtOnce(authorize);
   const check = (query: AuthorizationQuery): AuthorizationResult =>
     decide(query.serviceAccount ? serviceAccountUser({ ...query.serviceAccount, uid: "" }) : user, attributesOf(query));
+  const type = typeOfObject({ definition: versioned.definition, subresource });
   return lazily({
-    object: () => fromJson(versioned.object ?? null, dynType),
-    oldObject: () => fromJson(versioned.old ?? null, dynType),
+    object: () => objectValue(versioned.object, type),
+    oldObject: () => objectValue(versioned.old, type),
     request: () =>
       fromJson(reviewOf("", request, { ...versioned, object: undefined, old: undefined }).request, requestType),
     namespaceObject: () => fromJson(found ?? null, namespaceType),

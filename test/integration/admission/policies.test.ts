@@ -92,6 +92,17 @@ test.each<[object, Write & Setup, Write & Setup]>([
   }
 });
 
+test("expressions see the empty structs that upstream always writes", async () => {
+  const job = { spec: { template: { spec: { volumes: [{ ephemeral: { volumeClaimTemplate: {} } }] } } } };
+  const policy = checking(
+    "!has(object.spec.template.metadata.annotations)",
+    "!has(oldObject.spec.template.spec.volumes[0].ephemeral.volumeClaimTemplate.metadata.labels)",
+    "!has(object.spec.selector)",
+  );
+  const { verdict, object } = await validate(policy, {}, { definition: kinds.jobs, object: job, old: job });
+  expect([verdict, object]).toEqual([admitted, named(job)]);
+});
+
 test("a namespace selector needs the namespace", async () => {
   expect((await validate({ matchConstraints: { namespaceSelector: selector } })).verdict).toBe(
     '404 namespaces "shop" not found',
