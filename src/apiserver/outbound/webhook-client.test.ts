@@ -14,6 +14,12 @@ let ca: KeyPair;
 let server: Server;
 let port = 0;
 const connections = new Set<unknown>();
+const redirects = new Map([
+  ["/moved", "https://other.default.svc/"],
+  ["/insecure", "http://hook.default.svc:443/"],
+  ["/loop", "/loop"],
+  ["/directory", "https://hook.default.svc:443/directory/?a=b"],
+]);
 
 beforeAll(async () => {
   ca = await createCa({ commonName: "webhooks", nowMs, validDays: 2 });
@@ -22,7 +28,8 @@ beforeAll(async () => {
   server = createServer({ key: own.key, cert: own.certificate }, (request, response) => {
     connections.add(request.socket.remotePort);
     if (request.url?.startsWith("/never")) return;
-    if (request.url?.startsWith("/moved")) return void response.writeHead(307, { location: "/" }).end();
+    const location = redirects.get(request.url?.split("?")[0] ?? "");
+    if (location) return void response.writeHead(307, { location }).end();
     if (request.url?.startsWith("/broken")) return void response.writeHead(500).end("it broke");
     if (request.url?.startsWith("/text")) return void response.end("hello");
     let body = "";
@@ -80,6 +87,19 @@ describe("calling webhooks", () => {
     const url = `https://127.0.0.1:${port}/check`;
     const answer = await clientOf([]).call({ clientConfig: { url, ...bundle() }, body: {}, timeoutMs: 500 });
     expect(answer).toEqual({ url: "/check?timeout=500ms", host: `127.0.0.1:${port}`, body: "{}" });
+  });
+
+  test.each([
+    ["/check/", "/check?timeout=10s"],
+    ["/", "/?timeout=10s"],
+    ["/directory", "/directory/?a=b"],
+  ])("a call to %s arrives at %s", async (path, url) => {
+    const call = { clientConfig: { service: service(path), ...bundle() }, body: { a: 1 }, timeoutMs: 10_000 };
+    expect(await clientOf([port]).call(call)).toMatchObject({ url, body: '{"a":1}' });
+  });
+
+  test.each(["/moved", "/insecure", "/loop"])("the redirect at %s is a failure", async (path) => {
+    expect(await failure({ service: service(path), ...bundle() })).toContain("307");
   });
 
   test("connections are reused", async () => {

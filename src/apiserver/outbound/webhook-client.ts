@@ -27,8 +27,10 @@ export class WebhookClient {
 
   /** Returns the parsed response. Rejects with upstream's message. */
   async call({ clientConfig, body, timeoutMs, signal }: WebhookCall): Promise<unknown> {
+    const target = targetOf(clientConfig);
     const answer = await sendBuffered(this.#world, this.#transport, {
-      target: targetOf(clientConfig),
+      // Upstream drops a trailing slash, so the webhook may serve only the path without it.
+      target: { ...target, path: target.path.replace(/\/$/, "") },
       addresses: () => addressesOf(clientConfig, this.#backends),
       method: "POST",
       query: timeoutQuery(timeoutMs),

@@ -33,6 +33,7 @@ function start(connection: Partial<JwtIssuer["issuer"]> = {}, algorithms = ["ES2
   const requests: OutboundRequest[] = [];
   const send: Transport["send"] = async (request) => {
     requests.push(request);
+    if (request.target.path === "/moved") return Response.redirect(`${url}/discovery`, 301);
     return Response.json(await (request.target.path === "/keys" ? served.keys : served.discovery));
   };
   const claimMappings = { username: { claim: "sub" }, groups: { claim: "groups" } };
@@ -93,6 +94,13 @@ test("other issuers' tokens are left to other authenticators, and only Google ma
   expect(await google.review(await sign())).toBeUndefined();
   expect(await google.review("opaque")).toBeUndefined();
   expect(await start().review(await sign({ iss: "accounts.google.com" }))).toBeUndefined();
+});
+
+test("an issuer may redirect within its own host", async () => {
+  const { authenticator, review } = start({ discoveryURL: `${url}/moved` });
+  await until(() => !JSON.stringify(authenticator.problems()).includes("not fetched yet"));
+  expect(authenticator.problems()).toEqual([]);
+  expect(await review(await sign())).toEqual(ada);
 });
 
 test("a cached token still expires", async () => {
