@@ -1,12 +1,13 @@
 /** Workload controllers with stale informers and failing requests, one reconciliation at a time. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { formatTime, newControllerRef } from "#api/index.ts";
+import { formatTime, type KubeObject, newControllerRef } from "#api/index.ts";
 import { cronJobController } from "#control/controllers/cronjob/controller.ts";
 import { daemonSetController } from "#control/controllers/daemonset/controller.ts";
 import { deploymentController } from "#control/controllers/deployment/controller.ts";
 import { jobController } from "#control/controllers/job/controller.ts";
 import { replicaSetController } from "#control/controllers/replicaset/controller.ts";
+import { trackingFinalizer } from "#control/controllers/job/job-pod.ts";
 import { newDeployment, newNode, newPod } from "./cluster.ts";
 import { SharedApi, startMs, Stepper } from "./stepper.ts";
 
@@ -95,4 +96,43 @@ test("a Deployment with the longest possible name gets a ReplicaSet", async () =
   await api.add(deployments, { ...newDeployment("w", 1), metadata: { name: "w".repeat(253) } });
   await new Stepper(api, deploymentController).settle();
   expect(await api.names(replicaSets)).toHaveLength(1);
+});
+
+/** Metadata with which an object in another namespace poses as a child of `owner`. */
+const impostorOf = (owner: KubeObject, labels = template.metadata!.labels) => ({
+  name: "impostor",
+  namespace: "kube-public",
+  labels,
+  ownerReferences: [newControllerRef(owner, { apiVersion: owner.apiVersion!, kind: owner.kind! })],
+});
+
+test.each([0, 5])("a ReplicaSet with minReadySeconds %d ignores pods in other namespaces", async (minReadySeconds) => {
+  const owner = await api.add(replicaSets, { metadata, spec: { selector, template, minReadySeconds } });
+  await api.add(pods, { ...newPod("a"), metadata: impostorOf(owner) });
+  await new Stepper(api, replicaSetController).settle();
+  expect(await api.names(pods)).toEqual([expect.stringMatching(/^w-/), "impostor"]);
+});
+
+test("a pod in another namespace cannot complete a Job", async () => {
+  const owner = await api.add(jobs, { metadata, spec: jobSpec });
+  await api.add(pods, {
+    ...newPod("a"),
+    metadata: { ...impostorOf(owner, owner.spec!.selector!.matchLabels), finalizers: [trackingFinalizer] },
+    status: { phase: "Succeeded" },
+  });
+  await new Stepper(api, jobController).settle();
+  expect((await api.get(jobs, "w")).status?.active).toBe(1);
+});
+
+test("a Deployment ignores ReplicaSets in other namespaces", async () => {
+  const owner = await api.add(deployments, newDeployment("w", 1));
+  await api.add(replicaSets, { metadata: impostorOf(owner), spec: { selector, template } });
+  expect(await new Stepper(api, deploymentController).settle()).toContain("POST replicasets");
+});
+
+test("revisions in other namespaces are not part of a workload's history", async () => {
+  const controller = await startDaemonSet();
+  await api.add(controllerRevisions, { metadata: impostorOf(await api.get(daemonSets, "w")), revision: 9, data: {} });
+  await controller.reconcile("default/w");
+  expect(controller.writes).toEqual([]);
 });

@@ -8,7 +8,7 @@ import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
+import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
 import { writeAll, writeStatus } from "../shared/writes.ts";
 import { planCronJob, referenceTo } from "./plan.ts";
 
@@ -72,7 +72,7 @@ export const cronJobController = defineController({
       watches: [watch(jobs, keysForJob)],
       memories: [writtenJobs, writtenStatuses],
       async reconcile(cronJob, key) {
-        const owned = jobs.byIndex(byControllerUid, cronJob.metadata.uid!);
+        const owned = childrenOf(jobs, cronJob.metadata);
         const plan = planCronJob({ cronJob, jobs: owned, nowMs: world.clock.now() });
         // Old Jobs go first, which frees quota. If one cannot be deleted, `remove` reports it and the schedule continues.
         await Promise.allSettled([writeAll(plan.remove, (job) => remove(cronJob, job))]);

@@ -13,6 +13,7 @@ import { claimChildren } from "../shared/claim.ts";
 import {
   byControllerUid,
   byNamespace,
+  childrenOf,
   controllerUidIndex,
   indexPods,
   namespaceIndex,
@@ -56,7 +57,7 @@ export const deploymentController = defineController({
     async function replicaSetsOf(key: string, deployment: Deployment): Promise<readonly ReplicaSet[]> {
       const { uid, namespace } = deployment.metadata;
       const claim = claimChildren(deployment, selectorFromLabelSelector(deployment.spec?.selector), [
-        ...replicaSets.byIndex(byControllerUid, uid!),
+        ...childrenOf(replicaSets, { namespace, uid }),
         ...replicaSets.byIndex(orphansByNamespace, namespace!),
       ]);
       const changed = await applyClaim({
@@ -109,7 +110,7 @@ export const deploymentController = defineController({
         const plan = planDeployment({
           deployment,
           replicaSets: await replicaSetsOf(key, deployment),
-          podsOf: (replicaSetUid) => pods.byIndex(byControllerUid, replicaSetUid),
+          podsOf: (uid) => childrenOf(pods, { namespace: deployment.metadata.namespace, uid }),
           nowMs: world.clock.now(),
         });
         if (plan.create && !(await writer.create(key, deployment, plan.create))) return;

@@ -11,7 +11,7 @@ import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl } from "../shared/pod-control.ts";
-import { byControllerUid, indexPods } from "../shared/pods.ts";
+import { childrenOf, indexPods } from "../shared/pods.ts";
 import { ifFound, removeFinalizer, writeAll, writeStatus } from "../shared/writes.ts";
 import type { RecentFailures } from "./backoff.ts";
 import { isTracked, trackingFinalizer } from "./job-pod.ts";
@@ -68,7 +68,7 @@ export const jobController = defineController({
         if ((job.spec?.managedBy ?? ownName) !== ownName || podControl.hasPendingDeletions(job)) return;
         const uid = job.metadata.uid!;
         // A finished Job neither adopts nor releases pods.
-        const owned = isFinished(job) ? pods.byIndex(byControllerUid, uid) : await ownedPods.of(key, job);
+        const owned = isFinished(job) ? childrenOf(pods, job.metadata) : await ownedPods.of(key, job);
         const plan = planJob({ job, pods: owned, recentFailures: recentFailures.get(uid), nowMs: world.clock.now() });
         if (plan.recentFailures?.size && jobs.get(key)?.metadata.uid === uid)
           recentFailures.set(uid, plan.recentFailures);
@@ -107,7 +107,7 @@ export const jobOrphansController = defineController({
     }
 
     return {
-      watches: [watch(jobs, (job) => pods.byIndex(byControllerUid, job.metadata.uid!).filter(isTracked).map(keyOf))],
+      watches: [watch(jobs, (job) => childrenOf(pods, job.metadata).filter(isTracked).map(keyOf))],
       async reconcile(pod) {
         const owner = controllerOf(pod);
         if (!isTracked(pod)) return;

@@ -9,7 +9,7 @@ import type { ReplicaSet, ReplicaSetStatus } from "#api/types/apps.v1.ts";
 import type { Pod, ReplicationController, ReplicationControllerStatus } from "#api/types/core.v1.ts";
 import { resourceReferences, type ResourceReference } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type ControllerDescriptor } from "../controller.ts";
-import { byControllerUid, controllerUidIndex, indexPods, isPodTerminal } from "../shared/pods.ts";
+import { byControllerUid, childrenOf, controllerUidIndex, indexPods, isPodTerminal } from "../shared/pods.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, podFromTemplate } from "../shared/pod-control.ts";
 import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
@@ -93,8 +93,8 @@ function replicatedController<T extends Replicated>(
 
       function relatedTo(owner: T): Pod[] {
         const above = controllerOf(owner);
-        const siblings = above ? owners.byIndex(byControllerUid, above.uid) : [owner];
-        return siblings.flatMap((each) => pods.byIndex(byControllerUid, each.metadata.uid!));
+        const siblings = above ? childrenOf(owners, { namespace: owner.metadata.namespace, uid: above.uid }) : [owner];
+        return siblings.flatMap((each) => childrenOf(pods, each.metadata));
       }
 
       return {

@@ -6,7 +6,7 @@ import type { Informer } from "#api/client/index.ts";
 import { keyOf, type KubeObject, rolloutSetting } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Watch, watchChanges } from "../controller.ts";
-import { byControllerUid, isPodActive } from "../shared/pods.ts";
+import { childrenOf, isPodActive } from "../shared/pods.ts";
 
 const replacing = "replacesBeforeEviction";
 const isReplacing = (owner: KubeObject): boolean => rolloutSetting(owner, "replace-before-eviction") === true;
@@ -37,7 +37,6 @@ export class CordonedPods<T extends KubeObject> {
     if (!isReplacing(owner)) return 0;
     const { pods, nodes } = this.#informers;
     const isCordoned = ({ spec }: Pod) => nodes.get(spec?.nodeName ?? "")?.spec?.unschedulable === true;
-    return pods.byIndex(byControllerUid, owner.metadata.uid!).filter((pod) => isPodActive(pod) && isCordoned(pod))
-      .length;
+    return childrenOf(pods, owner.metadata).filter((pod) => isPodActive(pod) && isCordoned(pod)).length;
   }
 }

@@ -7,7 +7,7 @@ import { countPods } from "./counts.ts";
 import { PodCounter } from "./pod-counter.ts";
 
 const replicaSet: ReplicaSet = {
-  metadata: { name: "rs", uid: "rs" },
+  metadata: { namespace: "default", name: "rs", uid: "rs" },
   spec: {
     selector: { matchLabels: { app: "a" } },
     template: { metadata: { labels: { app: "a", extra: "x" } }, spec: { containers: [] } },

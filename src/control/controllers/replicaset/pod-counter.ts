@@ -19,7 +19,7 @@ interface Tally {
 
 export class PodCounter {
   readonly #ownerKind: string;
-  /** Keyed by owner UID, then by serialized labels. */
+  /** Keyed by the owner's `namespace/uid`, then by serialized labels. */
   readonly #podCounter = new Map<string, Map<string, Tally>>();
   /** Cache of serialized labels. An owner's pods often share one labels object. */
   readonly #names = new WeakMap<object, string>();
@@ -36,10 +36,10 @@ export class PodCounter {
    * Returns undefined if some pods no longer match the selector and must be released. Counts every ready pod as
    * available.
    */
-  countsOf({ metadata: { uid }, spec }: ReplicaSet): PodCounts | undefined {
+  countsOf({ metadata: { namespace, uid }, spec }: ReplicaSet): PodCounts | undefined {
     const selector = selectorFromLabelSelector(spec?.selector);
     const counts = { active: 0, ready: 0, available: 0, fullyLabeled: 0, terminating: 0 };
-    for (const { labels, active, ready, terminating } of this.#podCounter.get(uid!)?.values() ?? []) {
+    for (const { labels, active, ready, terminating } of this.#podCounter.get(`${namespace}/${uid}`)?.values() ?? []) {
       if (!selectorMatches(selector, labels)) return undefined;
       counts.active += active;
       counts.ready += ready;
@@ -53,8 +53,9 @@ export class PodCounter {
   #count(pod: Pod, by: 1 | -1): void {
     const owner = controllerOf(pod);
     if (owner?.kind !== this.#ownerKind || isPodTerminal(pod)) return;
-    let ofOwner = this.#podCounter.get(owner.uid);
-    if (!ofOwner) this.#podCounter.set(owner.uid, (ofOwner = new Map()));
+    const key = `${pod.metadata.namespace}/${owner.uid}`;
+    let ofOwner = this.#podCounter.get(key);
+    if (!ofOwner) this.#podCounter.set(key, (ofOwner = new Map()));
     const { labels = none } = pod.metadata;
     const name = this.#nameOf(labels);
     let tally = ofOwner.get(name);
@@ -67,7 +68,7 @@ export class PodCounter {
     }
     if (tally.pods > 0) return;
     ofOwner.delete(name);
-    if (ofOwner.size === 0) this.#podCounter.delete(owner.uid);
+    if (ofOwner.size === 0) this.#podCounter.delete(key);
   }
 
   #nameOf(labels: object): string {

@@ -19,7 +19,7 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
-import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
+import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
 import { deleteObject, ifFound, removeFinalizer, writeStatus } from "../shared/writes.ts";
 import { claimFromTemplate, isPodDone, planClaim, podClaimAnnotation } from "./plan.ts";
 
@@ -80,11 +80,8 @@ export const resourceClaimController = defineController({
 
     /** Finds a claim from an earlier attempt whose pod status write failed. */
     function existingClaim({ metadata }: Pod, { name }: PodResourceClaim): ResourceClaim | undefined {
-      const own = claims.byIndex(byControllerUid, metadata.uid!);
-      return own.find(
-        (claim) =>
-          claim.metadata.namespace === metadata.namespace && claim.metadata.annotations?.[podClaimAnnotation] === name,
-      );
+      const own = childrenOf(claims, metadata);
+      return own.find((claim) => claim.metadata.annotations?.[podClaimAnnotation] === name);
     }
 
     async function createClaim(key: string, pod: Pod, request: PodResourceClaim): Promise<ResourceClaim> {

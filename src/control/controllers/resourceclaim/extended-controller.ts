@@ -7,7 +7,7 @@ import { classOfResource, deviceResources, extendedClaimAnnotation, isControlled
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
+import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
 import { resourceClaimController } from "./controller.ts";
 import { planExtendedClaim } from "./extended-plan.ts";
 import { isPodDone } from "./plan.ts";
@@ -55,7 +55,7 @@ export const extendedResourceClaims = defineController({
         const wanted = needsClaim(pod) ? classesFor(pod) : new Map<string, string>();
         if (wanted.size === 0) return;
         const { claim: planned, mappings } = planExtendedClaim(pod, wanted);
-        const present = claims.byIndex(byControllerUid, pod.metadata.uid!).find((each) => {
+        const present = childrenOf(claims, pod.metadata).find((each) => {
           return each.metadata.annotations?.[extendedClaimAnnotation] && isControlledBy(each, pod);
         });
         const claim = present ?? (await client.create(resourceClaims, planned));

@@ -20,7 +20,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { defineController, watch } from "../controller.ts";
 import { analysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
 import { sortRevisions } from "../deployment/revisions.ts";
-import { byControllerUid, indexPods } from "../shared/pods.ts";
+import { childrenOf, indexPods } from "../shared/pods.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { GuardedDeployments } from "./guarded-deployments.ts";
 import { byMeasuredService, indexAutoscalers, measuredServices } from "./measured-services.ts";
@@ -54,9 +54,9 @@ export const serviceTrafficController = defineController({
         .find((each) => each !== undefined);
       const holding = measuring.some(startsFromZero) ? { holdRequests: true } : {};
       if (analysis === undefined) return holding;
-      const addresses = pods
-        .byIndex(byControllerUid, analysis.replicaSet.metadata.uid!)
-        .flatMap(({ status }) => status?.podIPs?.map(({ ip }) => ip) ?? []);
+      const addresses = childrenOf(pods, analysis.replicaSet.metadata).flatMap(
+        ({ status }) => status?.podIPs?.map(({ ip }) => ip) ?? [],
+      );
       const percent = analysis.step === "failed" ? 0 : analysis.percent;
       return { ...holding, newPods: { addresses: addresses.sort(), ...(percent !== undefined && { percent }) } };
     }

@@ -3,7 +3,7 @@ import { type Informer, type InformerSet, resourceReferences } from "#api/client
 import { controllerOf, keyOf, rolloutGuardOf, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { byControllerUid, byNamespace, controllerUidIndex, namespaceIndex } from "../shared/pods.ts";
+import { byControllerUid, byNamespace, childrenOf, controllerUidIndex, namespaceIndex } from "../shared/pods.ts";
 
 const guardedByNamespace = "guardedByNamespace";
 
@@ -44,7 +44,7 @@ export class GuardedDeployments {
   }
 
   replicaSetsOf({ metadata }: Deployment): readonly ReplicaSet[] {
-    return this.replicaSets.byIndex(byControllerUid, metadata.uid!);
+    return childrenOf(this.replicaSets, metadata);
   }
 }
 

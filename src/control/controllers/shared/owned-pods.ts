@@ -12,7 +12,7 @@ import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { resourceReferences, type Client, type Informer, type ResourceReference } from "#api/client/index.ts";
 import { applyClaim } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
-import { byControllerUid, byNamespace, namespaceIndex, orphansByNamespace } from "./pods.ts";
+import { byNamespace, childrenOf, namespaceIndex, orphansByNamespace } from "./pods.ts";
 import type { PodControl } from "./pod-control.ts";
 
 export interface OwnedPods<T extends KubeObject> {
@@ -58,9 +58,7 @@ export function createOwnedPods<T extends KubeObject>(options: {
     hasOrphans: (owner) => claimOf(owner, orphans(owner)).adopt.length > 0,
     async of(key, owner) {
       // Filter before the first await. Once the informer has seen a deletion, these copies would look like live pods.
-      const live = pods
-        .byIndex(byControllerUid, owner.metadata.uid!)
-        .filter((pod) => !podControl.isPendingDeletion(pod));
+      const live = childrenOf(pods, owner.metadata).filter((pod) => !podControl.isPendingDeletion(pod));
       const claim = claimOf(owner, [...live, ...orphans(owner)]);
       const changed = await applyClaim<T, Pod>({
         client,

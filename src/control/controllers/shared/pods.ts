@@ -1,5 +1,5 @@
 /** Pod state predicates and indexes shared by several controllers. */
-import { controllerOf, findCondition, isConditionTrue, parseTime } from "#api/index.ts";
+import { controllerOf, findCondition, isConditionTrue, type KubeObject, parseTime } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import type { Watch } from "../controller.ts";
@@ -59,6 +59,17 @@ export const controllerUidIndex = (object: Owned): readonly string[] => {
   const controller = controllerOf(object);
   return controller ? [controller.uid] : [];
 };
+
+/**
+ * Returns the objects that an owner controls, from an informer with the `byControllerUid` index. Ignores other
+ * namespaces, because a user there can put any UID in an owner reference.
+ */
+export function childrenOf<T extends KubeObject>(
+  objects: Informer<T>,
+  { namespace, uid }: Pick<KubeObject["metadata"], "namespace" | "uid">,
+): readonly T[] {
+  return objects.byIndex(byControllerUid, uid!).filter(({ metadata }) => metadata.namespace === namespace);
+}
 
 export const orphansIndex = (object: Owned): readonly string[] =>
   controllerOf(object) ? [] : [object.metadata.namespace ?? ""];

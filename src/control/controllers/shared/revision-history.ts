@@ -17,7 +17,7 @@ import {
 import { type KeyMemory, type PolicyRule, type Watch, watch } from "../controller.ts";
 import { applyClaim } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
-import { byControllerUid, controllerUidIndex, orphansByNamespace, orphansIndex } from "./pods.ts";
+import { byControllerUid, childrenOf, controllerUidIndex, orphansByNamespace, orphansIndex } from "./pods.ts";
 import { planRevision, surplusRevisions, type RevisionedWorkload } from "./revision-plan.ts";
 import { deleteObject, writeStatus } from "./writes.ts";
 
@@ -66,7 +66,7 @@ export function createRevisionHistory<T extends Workload>(of: {
   async function present(key: string, owner: T): Promise<readonly ControllerRevision[]> {
     const { uid, namespace } = owner.metadata;
     const claim = claimChildren(owner, selectorFromLabelSelector(owner.spec?.selector), [
-      ...revisions.byIndex(byControllerUid, uid!),
+      ...childrenOf(revisions, { namespace, uid }),
       ...revisions.byIndex(orphansByNamespace, namespace!),
     ]);
     const changed = await applyClaim<T, ControllerRevision>({
