@@ -136,3 +136,27 @@ test("revisions in other namespaces are not part of a workload's history", async
   await controller.reconcile("default/w");
   expect(controller.writes).toEqual([]);
 });
+
+test("a Job stops at its deadline even if a pod's finalizer cannot be removed", async () => {
+  await api.add(jobs, { metadata, spec: { ...jobSpec, parallelism: 2, activeDeadlineSeconds: 10 } });
+  const controller = new Stepper(api, jobController);
+  await controller.settle();
+  const [done, running] = await api.names(pods);
+  await api.patch(pods, done!, { status: { phase: "Succeeded" } });
+  await controller.reconcile("default/w");
+  controller.intercept = (line) => line === `PATCH pods/${done}` && new Response("denied", { status: 403 });
+  await controller.world.advance(10_000);
+  await expect(controller.reconcile("default/w")).rejects.toThrow();
+  expect(controller.writes).toEqual([`PATCH pods/${done}`, `DELETE pods/${running}`, "PUT jobs/w/status"]);
+});
+
+test("a suspended Job deletes only the pods whose finalizer it could remove", async () => {
+  await api.add(jobs, { metadata, spec: { ...jobSpec, parallelism: 2 } });
+  const controller = new Stepper(api, jobController);
+  await controller.settle();
+  const [stuck] = await api.names(pods);
+  controller.intercept = (line) => line === `PATCH pods/${stuck}` && new Response("denied", { status: 403 });
+  await api.patch(jobs, "w", { spec: { suspend: true } });
+  await expect(controller.reconcile("default/w")).rejects.toThrow();
+  expect(await api.names(pods)).toEqual([stuck!]);
+});

@@ -73,10 +73,17 @@ export const jobController = defineController({
         if (plan.recentFailures?.size && jobs.get(key)?.metadata.uid === uid)
           recentFailures.set(uid, plan.recentFailures);
         else recentFailures.delete(uid);
-        await writeAll([...plan.untrack, ...plan.deleteUncounted].filter(isTracked), untrack);
+        // A webhook that rejects updates to one pod must not stall the whole Job.
+        const stillTracked = new Set([...plan.untrack, ...plan.deleteUncounted].filter(isTracked));
+        const untrackFailure = await writeAll([...stillTracked], async (pod) => {
+          await untrack(pod);
+          stillTracked.delete(pod);
+        }).catch((error: unknown) => ({ error }));
+        const surplus = plan.deleteUncounted.filter((pod) => !stillTracked.has(pod));
         const failure =
-          (await podControl.delete(job, [...plan.deleteUncounted, ...plan.deleteCounted])) ??
-          (await podControl.create(key, job, plan.create));
+          (await podControl.delete(job, [...surplus, ...plan.deleteCounted])) ??
+          (await podControl.create(key, job, plan.create)) ??
+          untrackFailure;
         const written = await writeStatus(client, jobResource, job, plan.status);
         if (written) {
           writtenStatuses.wrote(key, written.metadata.resourceVersion);
