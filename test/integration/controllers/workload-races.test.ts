@@ -160,3 +160,15 @@ test("a suspended Job deletes only the pods whose finalizer it could remove", as
   await expect(controller.reconcile("default/w")).rejects.toThrow();
   expect(await api.names(pods)).toEqual([stuck!]);
 });
+
+test("a pod deletion that a webhook rejects with a conflict is retried", async () => {
+  const controller = await startDaemonSet();
+  const [name] = await api.names(pods);
+  await api.patch(pods, name!, { status: { phase: "Succeeded" } });
+  const rejection = { apiVersion: "v1", kind: "Status", status: "Failure", reason: "Conflict", code: 409 };
+  controller.intercept = (line) => line === `DELETE pods/${name}` && Response.json(rejection, { status: 409 });
+  await expect(controller.reconcile("default/w")).rejects.toThrow();
+  controller.intercept = () => undefined;
+  await controller.reconcile("default/w");
+  expect(await api.names(pods)).toEqual([]);
+});

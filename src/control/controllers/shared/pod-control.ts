@@ -73,6 +73,14 @@ export function createPodControl(of: {
     else recorder.event(owner, { type: "Normal", reason: `Successful${verb}`, message });
   }
 
+  /** Tells a failed UID precondition from other conflicts, such as a webhook's, which no watch event follows. */
+  function isGone({ metadata: { name = "", namespace, uid } }: Pod): Promise<boolean> {
+    return client.get(podResource, { name, namespace }).then(
+      (live) => live.metadata.uid !== uid,
+      (error: unknown) => isReason(error, "NotFound"),
+    );
+  }
+
   async function deletePod(owner: KubeObject, pod: Pod): Promise<void> {
     const { name, namespace, uid } = pod.metadata;
     try {
@@ -81,8 +89,7 @@ export function createPodControl(of: {
       if (cached?.uid === uid && !cached?.deletionTimestamp) pendingDeletions.add(uid!, owner.metadata.uid!);
       await client.delete(podResource, { name: name!, namespace }, { preconditions: { uid } });
     } catch (error) {
-      // NotFound or a UID conflict means that this pod no longer exists.
-      if (isReason(error, "NotFound", "Conflict")) return;
+      if (isReason(error, "NotFound") || (isReason(error, "Conflict") && (await isGone(pod)))) return;
       pendingDeletions.delete(uid!);
       report(owner, { verb: "delete", name: name!, error: errorMessage(error) });
       throw error;
