@@ -3,14 +3,15 @@ import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { deviceTaintController } from "#control/controllers/device-taints/controller.ts";
 import { testRequest } from "#control/scheduler/devices/test-devices.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { newPod } from "./cluster.ts";
 import { SharedApi, Stepper } from "./stepper.ts";
 
 const { deviceTaintRules, pods, resourceClaims } = resourceReferences;
 const api = new SharedApi();
 
-test("a pod that is not bound yet is left to the scheduler", async () => {
-  const users = [await api.add(pods, newPod("bound", { nodeName: "n1" })), await api.add(pods, newPod("waiting"))];
+async function addUsersOfTaintedDevice(...wanted: Pod[]): Promise<void> {
+  const users = await Promise.all(wanted.map((pod) => api.add(pods, pod)));
   await api.add(resourceClaims, {
     metadata: { name: "gpu" },
     spec: { devices: { requests: [testRequest("gpu")] } },
@@ -23,6 +24,18 @@ test("a pod that is not bound yet is left to the scheduler", async () => {
     metadata: { name: "repair" },
     spec: { deviceSelector: { pool: "n1" }, taint: { key: "broken", effect: "NoExecute" } },
   });
+}
+
+test("a pod that is not bound yet is left to the scheduler", async () => {
+  await addUsersOfTaintedDevice(newPod("bound", { nodeName: "n1" }), newPod("waiting"));
   await new Stepper(api, deviceTaintController).reconcile("default/gpu");
   expect(await api.names(pods)).toEqual(["bound (terminating)", "waiting"]);
+});
+
+test("a pod that cannot be deleted does not keep other pods on the device", async () => {
+  await addUsersOfTaintedDevice(newPod("a", { nodeName: "n1" }), newPod("b", { nodeName: "n1" }));
+  const controller = new Stepper(api, deviceTaintController);
+  controller.intercept = (line) => line === "DELETE pods/a" && new Response("denied", { status: 403 });
+  await expect(controller.reconcile("default/gpu")).rejects.toThrow();
+  expect(await api.names(pods)).toEqual(["a", "b (terminating)"]);
 });

@@ -18,6 +18,7 @@ import { defineController, eventPermission, watch } from "../controller.ts";
 import { deviceEvictionTimeMs } from "../node/taints.ts";
 import { evictPod } from "../shared/disruption.ts";
 import { isPodActive } from "../shared/pods.ts";
+import { writeAll } from "../shared/writes.ts";
 
 const { pods: podResource, resourceClaims: claimResource, resourceSlices: sliceResource } = resourceReferences;
 
@@ -85,11 +86,11 @@ export const deviceTaintController = defineController({
         const atMs = Math.min(...times.filter((each) => each !== undefined));
         if (atMs === Number.POSITIVE_INFINITY) return undefined;
         if (atMs > nowMs) return { requeueAfterMs: atMs - nowMs };
-        for (const { name, uid } of claim.status?.reservedFor ?? []) {
+        await writeAll(claim.status?.reservedFor ?? [], async ({ name, uid }) => {
           const pod = pods.get(`${claim.metadata.namespace}/${name}`);
           // A pod that is not bound yet may still get another device.
           if (pod?.spec?.nodeName && pod.metadata.uid === uid && isPodActive(pod)) await evict(key, pod);
-        }
+        });
         return undefined;
       },
     };
