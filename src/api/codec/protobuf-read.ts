@@ -3,6 +3,7 @@
  * encoded object. The result has the same form as parsed JSON, and read-object.ts normalizes both.
  */
 import { FIXED64, LENGTH, WireReader } from "#lib/protobuf/index.ts";
+import { formatDurationNanos } from "#lib/base/index.ts";
 import { base64Of, jsonOf } from "./bytes.ts";
 import type { EitherType, Field, ListType, ScalarType, StructType, Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
@@ -222,7 +223,7 @@ class MessageReader extends WireReader {
         return seconds === undefined ? undefined : formatMicroSeconds(seconds, Math.floor(nanos / 1000));
       }
       case "duration":
-        return formatDuration(this.#only(1, () => this.varint()) ?? 0);
+        return formatDurationNanos(this.#only(1, () => this.varint()) ?? 0);
       case "intOrString":
         return this.#intOrString();
       case "rawExtension":
@@ -286,19 +287,3 @@ class MessageReader extends WireReader {
 
 const isNumeric = ({ scalar }: ScalarType): boolean =>
   scalar === "bool" || scalar === "int32" || scalar === "int64" || scalar === "float64";
-
-/** Formats nanoseconds as Go does: `1h0m30s`, `1.5ms`. */
-function formatDuration(nanos: number): string {
-  if (nanos === 0) return "0s";
-  const sign = nanos < 0 ? "-" : "";
-  const rest = Math.abs(nanos);
-  if (rest < 1e3) return `${sign}${rest}ns`;
-  if (rest < 1e6) return `${sign}${rest / 1e3}µs`;
-  if (rest < 1e9) return `${sign}${rest / 1e6}ms`;
-  const seconds = rest / 1e9;
-  const hours = Math.floor(seconds / 3600);
-  const minutes = Math.floor(seconds / 60) % 60;
-  const text = `${Number((seconds % 60).toFixed(9))}s`;
-  if (hours > 0) return `${sign}${hours}h${minutes}m${text}`;
-  return minutes > 0 ? `${sign}${minutes}m${text}` : `${sign}${text}`;
-}

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { parseDuration, parseDurationNanos } from "./duration.ts";
+import { formatDuration, parseDuration, parseDurationNanos } from "./duration.ts";
 
 // The expected values come from time.ParseDuration in Go 1.26.
 test.each([
@@ -46,3 +46,8 @@ test.each([
 test("milliseconds keep their fraction", () => {
   expect(["1.1s", "500us", "1d"].map((text) => parseDuration(text))).toEqual([1_100, 0.5, undefined]);
 });
+
+test.each(["0s", "1ns", "1.5µs", "352ms", "1.234s", "10s", "1m0s", "1m0.000000001s", "1h0m30s", "-2h3m0s"])(
+  "%s is formatted as it was written",
+  (text) => expect(formatDuration(parseDuration(text)!)).toBe(text),
+);

@@ -1,5 +1,5 @@
 /**
- * Parses durations exactly as Go does.
+ * Parses and formats durations exactly as Go does.
  *
  * @see https://pkg.go.dev/time#ParseDuration
  */
@@ -65,4 +65,19 @@ function nanosOfFraction(digits: string, unit: number): bigint {
     scale *= 10;
   }
   return BigInt(Math.trunc(Number(numerator) * (unit / scale)));
+}
+
+/** Formats milliseconds like Go's `Duration.String`: `1h0m30s`, `1.234s`, `352ms`, `0s`. */
+export const formatDuration = (ms: number): string => formatDurationNanos(Math.round(ms * 1e6));
+
+export function formatDurationNanos(nanos: number): string {
+  if (nanos === 0) return "0s";
+  if (nanos < 0) return `-${formatDurationNanos(-nanos)}`;
+  if (nanos < 1e3) return `${nanos}ns`;
+  if (nanos < 1e6) return `${nanos / 1e3}µs`;
+  if (nanos < 1e9) return `${nanos / 1e6}ms`;
+  const hours = nanos >= 3_600e9 ? `${Math.floor(nanos / 3_600e9)}h` : "";
+  const minutes = nanos >= 60e9 ? `${Math.floor(nanos / 60e9) % 60}m` : "";
+  const seconds = ((nanos % 60e9) / 1e9).toFixed(9).replace(/\.?0+$/, "");
+  return `${hours}${minutes}${seconds}s`;
 }

@@ -18,7 +18,7 @@ export { crc32 } from "./crc32.ts";
 export type { Diagnosis } from "./diagnosis.ts";
 export { digestOf } from "./digest.ts";
 export type { DiskReserve } from "./disk-reserve.ts";
-export { durationUnits, parseDuration, parseDurationNanos } from "./duration.ts";
+export { durationUnits, formatDuration, formatDurationNanos, parseDuration, parseDurationNanos } from "./duration.ts";
 export * from "./egress.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { escapeControls } from "./escape-controls.ts";

@@ -5,9 +5,8 @@
  */
 import { mayUseLoopback } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, formatDuration, untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
-import { formatGoDuration } from "../duration.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
@@ -175,7 +174,7 @@ export function createImageManager(options: {
       if (!status) throw new RuntimeError("ImageNotFound", "image disappeared right after it was pulled");
       backoffs.delete(key);
       options.onPulled();
-      const took = formatGoDuration(Math.round(world.clock.monotonicMs() - beganMs));
+      const took = formatDuration(Math.round(world.clock.monotonicMs() - beganMs));
       const message = `Successfully pulled image ${JSON.stringify(image)} in ${took} (${took} including waiting). Image size: ${status.sizeBytes} bytes.`;
       events.container(pod, container, "Normal", "Pulled", message);
       return status;

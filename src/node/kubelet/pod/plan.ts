@@ -25,13 +25,13 @@ import { shutdownReason } from "#api/kubun/index.ts";
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { containerOptionsOf, fenceAfterMs, parseTime, staysDown } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
+import { formatDuration } from "#lib/base/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
 import { isResized } from "../resize/sizes.ts";
 import { type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
 import { hasRounds, roundOf } from "./rounds.ts";
 import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";
 import type { LastStart } from "./start-history.ts";
-import { formatGoDuration } from "../duration.ts";
 import {
   containerHash,
   containersOf,
@@ -520,7 +520,7 @@ function planRestart(
   if (!previous && latest.sandboxId !== view.sandboxes[0]?.id) return nextBackoff(undefined, latest.finishedAtMs);
   const decision = decideRestart(latest, previous, view.nowMs, view.restartDelayMsMax);
   if (decision.type === "restart") return decision.backoff;
-  const delay = formatGoDuration(decision.delayMs);
+  const delay = formatDuration(decision.delayMs);
   const message = `back-off ${delay} restarting failed container=${container.name} pod=${describePod(view.pod)}`;
   builder.waiting.set(container.name, { reason: "CrashLoopBackOff", message });
   builder.delayed.push(latest);

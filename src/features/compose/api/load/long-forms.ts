@@ -3,11 +3,10 @@
  * this form. The tables below mirror the file's structure, and list only the values that need rewriting.
  */
 import { isAbsolute, join, posix, resolve } from "node:path";
-import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import { formatDuration, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { Path } from "../model.ts";
 import type { Notes } from "../notes.ts";
 import {
-  formatComposeDuration,
   parseBoolean,
   parseBytes,
   parseCommand,
@@ -75,7 +74,7 @@ const text = short(String);
 const boolean = short(parseBoolean);
 const number = short(parseNumber);
 const bytes = short((size) => String(parseBytes(size)));
-const duration = short((time) => formatComposeDuration(parseComposeDuration(time)));
+const duration = short((time) => formatDuration(parseComposeDuration(time)));
 const command = short(parseCommand);
 const mode: Rule = (value) =>
   `0${(typeof value === "number" ? value : Number.parseInt(String(value).replace("0o", ""), 8)).toString(8)}`;

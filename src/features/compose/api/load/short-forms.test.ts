@@ -1,6 +1,6 @@
+import { formatDuration } from "#lib/base/index.ts";
 import { expect, test } from "bun:test";
 import {
-  formatComposeDuration,
   parseBoolean,
   parseBytes,
   parseCommand,
@@ -74,7 +74,7 @@ test("parses sizes, durations, numbers and booleans", () => {
 
 test("formats durations as Go does", () => {
   const texts = ["0s", "999ms", "1s", "1m0s", "1h0m0s", "2h3m4.5s"];
-  expect(texts.map(parseComposeDuration).map(formatComposeDuration)).toEqual(texts);
+  expect(texts.map(parseComposeDuration).map(formatDuration)).toEqual(texts);
 });
 
 test.each<[string, (text: string) => unknown, string[]]>([

@@ -92,14 +92,6 @@ export function parseComposeDuration(text: string): number {
   return ms;
 }
 
-/** Formats a duration as Go does, such as `1m0s` or `500ms`. */
-export function formatComposeDuration(ms: number): string {
-  if (ms > 0 && ms < 1000) return `${ms}ms`;
-  const hours = ms >= 36e5 ? `${Math.floor(ms / 36e5)}h` : "";
-  const minutes = ms >= 6e4 ? `${Math.floor(ms / 6e4) % 60}m` : "";
-  return `${hours}${minutes}${(ms % 6e4) / 1000}s`;
-}
-
 export function parseBoolean(text: string): boolean {
   if (/^(true|y|yes|on)$/i.test(text)) return true;
   if (/^(false|n|no|off)$/i.test(text)) return false;
