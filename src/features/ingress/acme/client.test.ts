@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Clock } from "#lib/base/index.ts";
-import { AcmeClient, type AcmeError, type AccountKey, createAccountKey, thumbprintOf } from "./client.ts";
+import { AcmeClient, type AccountKey, createAccountKey, thumbprintOf } from "./client.ts";
+import type { AcmeError } from "./protocol.ts";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const server = "https://acme.test";

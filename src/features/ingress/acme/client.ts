@@ -1,6 +1,8 @@
 /** A minimal ACME client (RFC 8555) for a single account. */
-import type { Clock } from "#lib/base/index.ts";
-import { sleep } from "#lib/base/index.ts";
+import { calculateJwkThumbprint } from "jose/jwk/thumbprint";
+import { FlattenedSign } from "jose/jws/flattened/sign";
+import { type Clock, sleep } from "#lib/base/index.ts";
+import { AcmeError } from "./protocol.ts";
 
 export interface AcmeOptions {
   /** Directory URL, such as `https://acme-v02.api.letsencrypt.org/directory`. */
@@ -10,18 +12,6 @@ export interface AcmeOptions {
   readonly accountKey: AccountKey;
   readonly send: (request: Request) => Promise<Response>;
   readonly clock: Clock;
-}
-
-/** The server rejected a request or could not validate a host. The message is the server's problem detail. */
-export class AcmeError extends Error {
-  override readonly name = "AcmeError";
-  /** ACME error type without the URN prefix, such as `rateLimited`. */
-  readonly type: string;
-
-  constructor(type: string, message: string) {
-    super(message);
-    this.type = type;
-  }
 }
 
 /** A P-256 key in JWK format (RFC 7517). */
@@ -54,9 +44,6 @@ export interface TxtRecord {
   readonly value: string;
 }
 
-/** Path prefix of HTTP-01 requests. The token follows it. */
-export const challengePath = "/.well-known/acme-challenge/";
-
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const pollMs = 2_000;
 const pollMsMax = 120_000;
@@ -70,11 +57,9 @@ export async function createAccountKey(): Promise<AccountKey> {
 }
 
 /** Returns the thumbprint of the public key (RFC 7638). */
-export async function thumbprintOf(key: AccountKey): Promise<string> {
-  // RFC 7638 requires this member order and no whitespace.
-  const { crv, kty, x, y } = key;
-  return digestOf(JSON.stringify({ crv, kty, x, y }));
-}
+export const thumbprintOf = (key: AccountKey): Promise<string> => calculateJwkThumbprint(key);
+
+const publicKeyOf = ({ crv, kty, x, y }: AccountKey): AccountKey => ({ crv, kty, x, y });
 
 const digestOf = async (text: string): Promise<string> =>
   base64url(new Uint8Array(await crypto.subtle.digest("SHA-256", encode(text))));
@@ -246,16 +231,14 @@ export class AcmeClient {
 
   async #signed(url: string, payload: object | undefined): Promise<Request> {
     const { accountKey } = this.#options;
-    const { crv, kty, x, y } = accountKey;
-    const identity = this.#account === undefined ? { jwk: { crv, kty, x, y } } : { kid: this.#account };
-    const head = textPart({ alg: "ES256", nonce: await this.#nextNonce(), url, ...identity });
-    const body = payload === undefined ? "" : textPart(payload);
-    const key = await crypto.subtle.importKey("jwk", accountKey, algorithm, false, ["sign"]);
-    const signature = new Uint8Array(await crypto.subtle.sign(algorithm, key, encode(`${head}.${body}`)));
+    const identity = this.#account === undefined ? { jwk: publicKeyOf(accountKey) } : { kid: this.#account };
+    const signed = await new FlattenedSign(encode(payload === undefined ? "" : JSON.stringify(payload)))
+      .setProtectedHeader({ alg: "ES256", nonce: await this.#nextNonce(), url, ...identity })
+      .sign(accountKey);
     return new Request(url, {
       method: "POST",
       headers: { "content-type": "application/jose+json" },
-      body: JSON.stringify({ protected: head, payload: body, signature: base64url(signature) }),
+      body: JSON.stringify(signed),
     });
   }
 
@@ -283,4 +266,3 @@ function parsed(text: string): Problem | undefined {
 
 const encode = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
-const textPart = (value: object): string => base64url(encode(JSON.stringify(value)));

@@ -3,8 +3,8 @@ export {
   AcmeClient,
   type AcmeOptions,
   type Challenge,
-  challengePath,
   createAccountKey,
   thumbprintOf,
   type TxtRecord,
 } from "./client.ts";
+export { challengePath } from "./protocol.ts";

@@ -6,7 +6,7 @@ import type { Informer } from "#api/client/index.ts";
 import { ownClassName } from "#api/kubun/index.ts";
 import type { IngressClass } from "#api/types/networking.v1.ts";
 import type { Logger } from "#lib/base/index.ts";
-import { challengePath } from "../../acme/index.ts";
+import { challengePath } from "../../acme/protocol.ts";
 import { challengeAnnotation, thumbprintAnnotation } from "../../api/routing/index.ts";
 import type { LocalReply } from "../local-replies.ts";
 
