@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, mock, test } from "bun:test";
 import type { Clock } from "#lib/base/index.ts";
 import { AcmeClient, type AccountKey, createAccountKey, thumbprintOf } from "./client.ts";
 import type { AcmeError } from "./protocol.ts";
@@ -25,7 +25,7 @@ interface Head {
 }
 
 /** A fake ACME server that checks signatures, URLs and nonces. `isValid` controls whether host validation succeeds. */
-function acmeServer({ isValid = true, lostNonces = 0 } = {}) {
+function acmeServer({ isValid = true, lostNonces = 0, retryAfter = "", isRateLimited = false } = {}) {
   let nonces = 0;
   let lost = lostNonces;
   let account: AccountKey | undefined;
@@ -36,7 +36,10 @@ function acmeServer({ isValid = true, lostNonces = 0 } = {}) {
     const nonce = `nonce-${nonces++}`;
     known.add(nonce);
     const text = typeof body === "string" ? body : JSON.stringify(body);
-    return new Response(text, { ...init, headers: { "replay-nonce": nonce, ...init.headers } });
+    return new Response(text, {
+      ...init,
+      headers: { "replay-nonce": nonce, "retry-after": retryAfter, ...init.headers },
+    });
   };
   const refuse = (type: string, detail: string) =>
     answer({ type: `urn:ietf:params:acme:error:${type}`, detail }, { status: 400 });
@@ -81,6 +84,7 @@ function acmeServer({ isValid = true, lostNonces = 0 } = {}) {
     const signed = new TextEncoder().encode(`${head}.${payload}`);
     expect(await crypto.subtle.verify(algorithm, key, Buffer.from(signature!, "base64url"), signed)).toBe(true);
     if (lost-- > 0 || !known.delete(nonce)) return refuse("badNonce", "unknown nonce");
+    if (isRateLimited) return refuse("rateLimited", "too many orders");
     requests.push(path);
     return routes[path]!();
   };
@@ -90,16 +94,17 @@ function acmeServer({ isValid = true, lostNonces = 0 } = {}) {
 async function order(given: Parameters<typeof acmeServer>[0] = {}) {
   const { send, requests } = acmeServer(given);
   const accountKey = await createAccountKey();
+  const clock = { ...impatient, after: mock(impatient.after) };
   const client = new AcmeClient({
     directory: `${server}/directory`,
     email: "a@b.test",
     accountKey,
     send,
-    clock: impatient,
+    clock,
   });
   const result = client.order(["a.test"], Uint8Array.of(1), { type: "http-01" });
   await result.catch(() => undefined);
-  return { result, requests };
+  return { result, requests, delaysMs: clock.after.mock.calls.map(([ms]) => ms) };
 }
 
 describe("an order", () => {
@@ -124,6 +129,21 @@ describe("an order", () => {
     expect(await (await order({ lostNonces: 3 })).result).toBe("PEM");
     await expect((await order({ lostNonces: 4 })).result).rejects.toThrow("unknown nonce");
   });
+
+  test.each([
+    ["", 2_000, 0],
+    ["soon", 2_000, 0],
+    ["30", 30_000, 30_000],
+    ["Thu, 01 Jan 1970 00:01:00 GMT", 60_000, 60_000],
+    ["9999999", 120_000, 86_400_000],
+  ])(
+    "with Retry-After %j, polls after %d ms, and reports a rate limit of %d ms",
+    async (retryAfter, pollMs, retryAfterMs) => {
+      expect((await order({ retryAfter })).delaysMs).toEqual([pollMs]);
+      const { result } = await order({ retryAfter, isRateLimited: true });
+      await expect(result).rejects.toMatchObject({ type: "rateLimited", retryAfterMs });
+    },
+  );
 
   test("reports why a host could not be validated", async () => {
     const error = await (await order({ isValid: false })).result.catch((reason: AcmeError) => reason);

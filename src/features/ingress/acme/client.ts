@@ -47,6 +47,8 @@ export interface TxtRecord {
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const pollMs = 2_000;
 const pollMsMax = 120_000;
+/** A wrong `Retry-After` must not delay a renewal until the certificate expires. */
+const retryAfterMsMax = 24 * 3_600_000;
 const attemptsMax = 4;
 /** The reason code from RFC 5280 §5.3.1. */
 const keyCompromise = 1;
@@ -74,6 +76,7 @@ interface Directory {
 interface Answer<T> {
   readonly body: T;
   readonly location: string;
+  readonly retryAfterMs: number;
 }
 
 type Status = "pending" | "processing" | "ready" | "valid" | "invalid" | "deactivated" | "expired" | "revoked";
@@ -194,18 +197,25 @@ export class AcmeClient {
 
   async #poll<T>(url: string, isDone: (body: T) => boolean): Promise<T> {
     const { clock } = this.#options;
-    for (const startedMs = clock.monotonicMs(); clock.monotonicMs() - startedMs < pollMsMax;) {
-      const { body } = await this.#post<T>(url, undefined);
+    for (const endMs = clock.monotonicMs() + pollMsMax; ;) {
+      const { body, retryAfterMs } = await this.#post<T>(url, undefined);
       if (isDone(body)) return body;
-      await sleep(clock, pollMs);
+      const leftMs = endMs - clock.monotonicMs();
+      if (leftMs <= 0)
+        throw new AcmeError("timeout", `the ACME server did not finish within ${pollMsMax / 1000} seconds`);
+      await sleep(clock, Math.min(Math.max(pollMs, retryAfterMs), leftMs));
     }
-    throw new AcmeError("timeout", `the ACME server did not finish within ${pollMsMax / 1000} seconds`);
   }
 
   async #directoryOnce(): Promise<Directory> {
     if (this.#directory === undefined) {
       const response = await this.#options.send(new Request(this.#options.directory));
-      if (!response.ok) throw new AcmeError("directory", `${this.#options.directory}: HTTP ${response.status}`);
+      if (!response.ok)
+        throw new AcmeError(
+          "directory",
+          `${this.#options.directory}: HTTP ${response.status}`,
+          this.#retryAfterMs(response),
+        );
       this.#directory = (await response.json()) as Directory;
     }
     return this.#directory;
@@ -213,8 +223,8 @@ export class AcmeClient {
 
   /** Without a `payload`, this is a POST-as-GET request (RFC 8555 §6.3). */
   async #post<T>(url: string, payload: object | undefined): Promise<Answer<T>> {
-    const { body, location } = await this.#postText(url, payload);
-    return { body: JSON.parse(body) as T, location };
+    const answer = await this.#postText(url, payload);
+    return { ...answer, body: JSON.parse(answer.body) as T };
   }
 
   async #postText(url: string, payload: object | undefined): Promise<Answer<string>> {
@@ -222,11 +232,19 @@ export class AcmeClient {
       const response = await this.#options.send(await this.#signed(url, payload));
       this.#nonce = response.headers.get("replay-nonce") ?? undefined;
       const body = await response.text();
-      if (response.ok) return { body, location: response.headers.get("location") ?? "" };
-      const error = problem(parsed(body), `HTTP ${response.status}`);
+      const retryAfterMs = this.#retryAfterMs(response);
+      if (response.ok) return { body, location: response.headers.get("location") ?? "", retryAfterMs };
+      const error = problem(parsed(body), `HTTP ${response.status}`, retryAfterMs);
       // Servers may expire nonces. The error response carries a fresh nonce (RFC 8555 §6.5).
       if (error.type !== "badNonce" || attempt === attemptsMax) throw error;
     }
+  }
+
+  /** Reads seconds or a date (RFC 9110 §10.2.3). Returns 0 if the header is absent or invalid. */
+  #retryAfterMs({ headers }: Response): number {
+    const text = headers.get("retry-after") ?? "";
+    const ms = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - this.#options.clock.now();
+    return ms > 0 ? Math.min(ms, retryAfterMsMax) : 0;
   }
 
   async #signed(url: string, payload: object | undefined): Promise<Request> {
@@ -252,8 +270,8 @@ export class AcmeClient {
   }
 }
 
-function problem({ type = "", detail }: Problem = {}, otherwise: string): AcmeError {
-  return new AcmeError(type.replace("urn:ietf:params:acme:error:", ""), detail ?? otherwise);
+function problem({ type = "", detail }: Problem = {}, otherwise: string, retryAfterMs = 0): AcmeError {
+  return new AcmeError(type.replace("urn:ietf:params:acme:error:", ""), detail ?? otherwise, retryAfterMs);
 }
 
 function parsed(text: string): Problem | undefined {

@@ -5,10 +5,13 @@ export class AcmeError extends Error {
   override readonly name = "AcmeError";
   /** ACME error type without the URN prefix, such as `rateLimited`. */
   readonly type: string;
+  /** How long the server wants the client to wait before it tries again. */
+  readonly retryAfterMs: number;
 
-  constructor(type: string, message: string) {
+  constructor(type: string, message: string, retryAfterMs = 0) {
     super(message);
     this.type = type;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 

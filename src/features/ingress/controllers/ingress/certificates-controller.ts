@@ -43,6 +43,7 @@ import {
   type Need,
   neededCertificates,
 } from "./host-certificates.ts";
+import { AcmeError } from "../../acme/protocol.ts";
 
 /** Each issuer is its own queue key, so new hosts do not wait for ACME orders, which take seconds or minutes. */
 const issuers: readonly Issuer[] = ["cluster", "acme"];
@@ -207,7 +208,8 @@ class Certificates {
         issuer === "acme"
           ? failureMs[Math.min(count, failureMs.length - 1)]!
           : backoffMs({ initialMs: 1_000, maxMs: periodMs }, count, world.random);
-      failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + delayMs });
+      const retryAfterMs = error instanceof AcmeError ? error.retryAfterMs : 0;
+      failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + Math.max(delayMs, retryAfterMs) });
       const message = `no certificate for ${names} from ${signer}${issuer === "acme" ? remark : ""}: ${errorMessage(error)}`;
       recorder.event(owner, { type: "Warning", reason: "CertificateFailed", message });
     }
