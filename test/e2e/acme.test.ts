@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
    * Starts Pebble with HTTP-01 challenges on `httpPort`, and configures the cluster to use it. Returns its root
    * certificate.
    */
-  async function usePebble(port: number, httpPort: number): Promise<string> {
+  async function usePebble(port: number, httpPort: number, more: object = {}): Promise<string> {
     const settings = {
       listenAddress: `${address}:${port}`,
       managementListenAddress: `${address}:${port + 1}`,
@@ -91,6 +91,7 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
       certificate: join(folder, "tls.crt"),
       privateKey: join(folder, "tls.key"),
       profiles: { default: { description: "short", validityPeriod: 6 * 86_400 } },
+      ...more,
     };
     const config = write(`${port}.json`, JSON.stringify({ pebble: settings }));
     const flags = ["-config", config, "-dnsserver", `${address}:${dnsPort}`, "-strict"];
@@ -184,6 +185,20 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
     },
     2 * patienceMs,
   );
+
+  test("a server that requires an external account binding issues certificates once its Secret exists", async () => {
+    const hmacKey = Buffer.alloc(32, 0xfb).toString("base64url");
+    root = await usePebble(14_100, 80, {
+      externalAccountBindingRequired: true,
+      externalAccountMACKeys: { shop: hmacKey },
+    });
+    await route("unbound", "unbound.example.com");
+    await hasEvent("externalAccountBinding");
+    const keys = ["--from-literal=keyID=shop", `--from-literal=hmacKey=${hmacKey}`];
+    await cluster.must(["create", "secret", "generic", "kubun-acme-external-account", "-n", "kube-system", ...keys]);
+    await route("bound", "bound.example.com");
+    await certified("bound.example.com");
+  });
 });
 
 /** Returns the serial number of the node's certificate for the host. Throws if it does not verify against `ca`. */

@@ -10,8 +10,16 @@ export interface AcmeOptions {
   readonly email: string;
   /** A key from `createAccountKey`. */
   readonly accountKey: AccountKey;
+  readonly externalAccount?: ExternalAccount | undefined;
   readonly send: (request: Request) => Promise<Response>;
   readonly clock: Clock;
+}
+
+/** The credentials with which some CAs bind an ACME account to a customer (RFC 8555 §7.3.4). */
+export interface ExternalAccount {
+  readonly keyId: string;
+  /** In base64url, as CAs provide it. */
+  readonly hmacKey: string;
 }
 
 /** A P-256 key in JWK format (RFC 7517). */
@@ -160,8 +168,14 @@ export class AcmeClient {
   async #register(): Promise<void> {
     if (this.#account !== undefined) return;
     const { newAccount } = await this.#directoryOnce();
-    const contact = [`mailto:${this.#options.email}`];
-    const { location } = await this.#post<unknown>(newAccount, { termsOfServiceAgreed: true, contact });
+    const { email, accountKey, externalAccount } = this.#options;
+    const externalAccountBinding =
+      externalAccount &&
+      (await new FlattenedSign(encode(JSON.stringify(publicKeyOf(accountKey))))
+        .setProtectedHeader({ alg: "HS256", kid: externalAccount.keyId, url: newAccount })
+        .sign(Buffer.from(externalAccount.hmacKey, "base64url")));
+    const account = { termsOfServiceAgreed: true, contact: [`mailto:${email}`], externalAccountBinding };
+    const { location } = await this.#post<unknown>(newAccount, account);
     this.#account = location;
   }
 

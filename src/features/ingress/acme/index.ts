@@ -4,6 +4,7 @@ export {
   type AcmeOptions,
   type Challenge,
   createAccountKey,
+  type ExternalAccount,
   thumbprintOf,
   type TxtRecord,
 } from "./client.ts";

@@ -83,9 +83,13 @@ export async function createIngressCa(clock: Clock, rotationId = ""): Promise<Ce
   return { cert: certificate, key };
 }
 
-export function createAcmeClient(clock: Clock, { email, server }: AcmeSettings, account: string): AcmeClient {
+export function createAcmeClient(
+  clock: Clock,
+  { email, server, externalAccount }: AcmeSettings,
+  account: string,
+): AcmeClient {
   const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
-  return new AcmeClient({ directory: server, email, accountKey: accountOf(account), send, clock });
+  return new AcmeClient({ directory: server, email, accountKey: accountOf(account), externalAccount, send, clock });
 }
 
 const accountOf = (text: string): AccountKey => JSON.parse(text) as AccountKey;

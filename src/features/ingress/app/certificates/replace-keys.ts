@@ -15,6 +15,7 @@ import {
   encode,
   ownNamespace as namespace,
   pairOf,
+  readExternalAccount,
   textsOf,
 } from "../../controllers/ingress/certificate-secrets.ts";
 import { acmeSettings, annotations } from "../../controllers/ingress/host-certificates.ts";
@@ -90,7 +91,9 @@ export async function retireAcmeAccount(client: Client, clock: Clock): Promise<r
   const attempt = (what: string, request: Promise<void>): Promise<unknown> =>
     request.catch((error: unknown) => refusals.push(`${what}: ${errorMessage(error)}`));
   if (acme !== undefined) {
-    const server = createAcmeClient(clock, acme, atob(account.data!["key"]!));
+    // Most CAs find an existing account without its binding, so a broken Secret must not stop a rotation.
+    const externalAccount = await readExternalAccount(client).catch(() => undefined);
+    const server = createAcmeClient(clock, { ...acme, externalAccount }, atob(account.data!["key"]!));
     const all = await listHostCertificates(client);
     // A tenant can put any certificate into the annotation, so never revoke one that is being served.
     const inUse = new Set(all.map(({ data }) => leafOf(data?.["tls.crt"])?.serialNumber));

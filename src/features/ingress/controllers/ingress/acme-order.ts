@@ -7,7 +7,7 @@ import { ownClassName } from "#api/kubun/index.ts";
 import type { ControllerContext } from "#control/controllers/public.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import type { Challenge } from "../../acme/index.ts";
-import { accountSecretName, keepSecret } from "./certificate-secrets.ts";
+import { accountSecretName, keepSecret, readExternalAccount } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   annotations,
@@ -35,7 +35,8 @@ export async function orderCertificate(
   { client, world }: Pick<ControllerContext, "client" | "world">,
   order: Order,
 ): Promise<IssuedCertificate> {
-  const { issuer, acme, hosts, challenge } = order;
+  const { issuer, hosts, challenge } = order;
+  const acme = { ...order.acme, externalAccount: await readExternalAccount(client) };
   const { ingressClasses } = resourceReferences;
   const annotate = (name: string, value: string | null) =>
     client.patch(

@@ -11,6 +11,7 @@ import {
   type Issuer,
   renewalTimeMs,
 } from "./host-certificates.ts";
+import type { ExternalAccount } from "../../acme/index.ts";
 
 const { secrets } = resourceReferences;
 export const ownNamespace = "kube-system";
@@ -38,6 +39,16 @@ export async function keepSecret(client: Client, name: string, make: () => Promi
   if (found !== undefined) return found;
   const fresh = { metadata: where, type: "Opaque", data: encode(await make()) };
   return (await ifAbsent(client.create(secrets, fresh))) ?? client.get(secrets, where);
+}
+
+/** Returns undefined if the user has not created this Secret. Throws if it is incomplete. */
+export async function readExternalAccount(client: Client): Promise<ExternalAccount | undefined> {
+  const name = "kubun-acme-external-account";
+  const secret = await ifFound(client.get(secrets, { namespace: ownNamespace, name }));
+  if (secret === undefined) return undefined;
+  const { keyID, hmacKey } = secret.data ?? {};
+  if (!keyID || !hmacKey) throw new Error(`the Secret ${ownNamespace}/${name} needs the keys keyID and hmacKey`);
+  return { keyId: atob(keyID).trim(), hmacKey: atob(hmacKey).trim() };
 }
 
 export interface NewCertificate {

@@ -1,6 +1,6 @@
 /** Determines which host certificates are missing or due for renewal. Pure. */
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import type { Challenge, TxtRecord } from "../../acme/index.ts";
+import type { Challenge, ExternalAccount, TxtRecord } from "../../acme/index.ts";
 import {
   challengeAnnotation,
   type HostOwners,
@@ -64,6 +64,7 @@ export interface AcmeSettings {
   readonly email: string;
   /** The ACME directory URL. */
   readonly server: string;
+  readonly externalAccount?: ExternalAccount | undefined;
   /** The thumbprint that is currently published to the nodes. */
   readonly thumbprint?: string | undefined;
 }
