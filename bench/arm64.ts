@@ -14,7 +14,7 @@ import { printFigures } from "./support/agent.ts";
 import { flag } from "./support/flags.ts";
 
 const settleSeconds = 60;
-const demoSources = ["src", "scripts", "test", "examples", "node_modules", "package.json", "bunfig.toml"];
+const demoSources = ["src", "cmd", "scripts", "test", "examples", "node_modules", "package.json", "bunfig.toml"];
 const isChosen = (part: string): boolean => flag("--only", part) === part;
 
 for (const { emulator, guest } of Object.values(boards)) await Promise.all([ensureTool(emulator), ensureTool(guest)]);

@@ -13,7 +13,7 @@ export async function findFailingSeed(
 ): Promise<{ readonly seed: number; readonly error: string } | undefined> {
   const copy = mkdtempSync(join(tmpdir(), "kubun-mutation-"));
   try {
-    for (const name of ["src", "scripts/sim.ts", "package.json"]) {
+    for (const name of ["src", "cmd", "scripts/sim.ts", "package.json"]) {
       cpSync(name, join(copy, name), { recursive: true });
     }
     symlinkSync(join(process.cwd(), "node_modules"), join(copy, "node_modules"));

@@ -20,7 +20,16 @@ const mebibyte = 2 ** 20;
 const evictionMebibytes = 250;
 
 /** The runtime's tests run from source. */
-const sources = ["src", "test", "scripts", "node_modules", "package.json", "bunfig.toml", ".cache/tools/busybox"];
+const sources = [
+  "src",
+  "cmd",
+  "test",
+  "scripts",
+  "node_modules",
+  "package.json",
+  "bunfig.toml",
+  ".cache/tools/busybox",
+];
 
 const podOf = (name: string, script: string, container: object = {}, spec: object = {}) => ({
   apiVersion: "v1",

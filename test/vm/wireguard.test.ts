@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
-const sources = ["src", "test", "scripts", "node_modules", "package.json", "bunfig.toml"];
+const sources = ["src", "cmd", "test", "scripts", "node_modules", "package.json", "bunfig.toml"];
 
 describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-network")))(
   "with the kernel's WireGuard",
