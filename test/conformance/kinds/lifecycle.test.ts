@@ -156,7 +156,8 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
       );
       accepted(patched);
       if (sample.change) expect(patched.body).toMatchObject(sample.change);
-      const generation = sample.change ? 2 : 1;
+      // A Deployment's generation also counts the three changes to its annotations above.
+      const generation = (resource.kind === "Deployment" ? 4 : 1) + (sample.change ? 1 : 0);
       if (resource.hasGeneration) expect(patched.body.metadata.generation).toBe(generation);
       expect(await watch.next()).toMatchObject({ type: "MODIFIED", object: patched.body });
       watch.close();
