@@ -22,7 +22,7 @@ const handlers: readonly Deputy[] = [
     trigger: "Anyone posts to /kubun/v1/join, /membership or /certificates.",
     action: "Writes the node's record, signs its certificates, and removes the server label from its Node.",
     check: "A join token or a signature by the node's key. A worker token cannot claim a name that is in use.",
-    administratorIn: ["app/server/api/api-server.ts", "app/server/api/identities.ts"],
+    administratorIn: ["app/server/api/api-server.host.ts", "app/server/api/identities.ts"],
   },
   {
     trigger: "A node posts to /kubun/v1/leave.",
@@ -67,7 +67,7 @@ const handlers: readonly Deputy[] = [
     trigger: "A user lists or revokes users at /kubun/v1/users, or a binding of a revoked user reappears.",
     action: "Lists all bindings, revokes certificates, deletes bindings and join tokens, and notifies the kubelets.",
     check: "RBAC on the path. Only bindings from `agent user add` are deleted; a copy of their label has no effect.",
-    administratorIn: ["app/server/users/revocations.ts"],
+    administratorIn: ["app/server/users/revocations.host.ts"],
   },
   {
     trigger: "A user pushes an image to /v2/, or pulls one.",
@@ -155,13 +155,13 @@ const controllers: readonly Deputy[] = [
       "only if a BackupRule includes it, and is overwritten only if a Restore names it. " +
       "A PVC receives only files that were saved from its namespace, unless the Restore has its UID.",
     controllers: ["backup-controller", "volume-move-controller"],
-    administratorIn: ["app/leader/controllers.ts", "features/backup/app/restored-backup.ts"],
+    administratorIn: ["app/leader/controllers.host.ts", "features/backup/app/restored-backup.ts"],
   },
   {
     trigger: "Root on a server runs `agent rotate-credentials`.",
     action: "Removes the named nodes, deletes bootstrap tokens, and removes the pod network keys of former members.",
     check: "Only the admin socket starts a rotation, and its owner can read the CA keys anyway.",
-    administratorIn: ["app/leader/keys.ts", "app/server/admin-socket.ts"],
+    administratorIn: ["app/leader/credential-rotation.host.ts", "app/server/admin-socket.host.ts"],
   },
   {
     trigger: "A tenant writes an Ingress, a Gateway or a route.",
