@@ -155,7 +155,7 @@ const controllers: readonly Deputy[] = [
       "only if a BackupRule includes it, and is overwritten only if a Restore names it. " +
       "A PVC receives only files that were saved from its namespace, unless the Restore has its UID.",
     controllers: ["backup-controller", "volume-move-controller"],
-    administratorIn: ["app/leader/controllers.host.ts", "features/backup/app/restored-backup.ts"],
+    administratorIn: ["app/leader/controllers.host.ts", "features/backup/app/restored-backup.host.ts"],
   },
   {
     trigger: "Root on a server runs `agent rotate-credentials`.",
