@@ -27,7 +27,7 @@ test("an optional trust bundle keeps its content while a restarted kubelet canno
   expect(contentOf(t, "ca")).toBe(testAuthority);
 });
 
-test("a host path is created again for a new container, but not by a refresh", async () => {
+test("neither a refresh nor a container restart creates a host path again", async () => {
   await using t = await startKubelet();
   const items = [{ path: "labels", fieldRef: { fieldPath: "metadata.labels" } }];
   const socket = { name: "socket", hostPath: { path: "/run/daemon.sock" } };
@@ -43,9 +43,9 @@ test("a host path is created again for a new container, but not by a refresh", a
     );
     await t.until("p", () => contentOf(t, "labels").includes(round));
   }
-  expect(prepare).not.toHaveBeenCalled();
   t.runtime.exit(statusOf(pod, "app")!.containerID!.split("//")[1]!, 1);
-  await t.until("p", () => prepare.mock.calls.length > 0);
+  await t.until("p", (each) => statusOf(each, "app")!.restartCount === 1);
+  expect(prepare).not.toHaveBeenCalled();
 });
 
 test("a failed token request does not block the pod's other tokens", async () => {

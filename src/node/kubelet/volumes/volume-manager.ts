@@ -7,7 +7,7 @@
 import { basename, dirname } from "node:path/posix";
 import type { Client } from "#api/client/index.ts";
 import { hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts";
-import type { Container, EmptyDirVolumeSource, HostPathVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
+import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
 import { untilAborted, type World } from "#lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
@@ -73,8 +73,6 @@ export interface VolumeManagerOptions {
   readonly admitHostPaths?: ((paths: readonly string[], signal: AbortSignal) => Promise<void>) | undefined;
 }
 
-const isCreatedOnDemand = ({ type }: HostPathVolumeSource): boolean => !type || type.endsWith("OrCreate");
-
 /** A static pod has no status when the kubelet starts. */
 const mayHaveContainers = (pod: Pod): boolean =>
   isStaticPod(pod) ||
@@ -124,6 +122,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     // Image volumes are mounted by the runtime.
     if (volume.image) return;
     const path = directoryOf(pod, volume);
+    // After a kubelet restart, an untyped path is left to the next container start.
+    if (volume.hostPath && !volume.hostPath.type && mayHaveContainers(pod)) return;
     if (volume.hostPath) return setUpHostPath(pod, volume);
     if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path, facts);
     if (isContentVolume(volume)) {
@@ -136,19 +136,16 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     throw new Error(`volume type ${type} is not supported by this node`);
   }
 
-  /** Runs once per volume. A refresh would create a directory in place of a socket whose daemon is restarting. */
+  /**
+   * Runs once per volume. Repeating it would put an empty directory in place of deleted data, or of a socket whose daemon
+   * is restarting.
+   */
   async function setUpHostPath(pod: Pod, { name, hostPath }: Volume): Promise<void> {
-    // After a kubelet restart, an untyped path is left to the next container start, for the same reason.
-    if (!hostPath!.type && mayHaveContainers(pod)) return;
     const prepared = preparedHostPaths.getOrInsert(pod.metadata.uid!, new Set());
     if (prepared.has(name)) return;
-    await prepareHostPath(hostPath!);
+    const resolved = await guard.resolve(hostPath!.path);
+    await host.prepareHostPath(resolved.path, hostPath!.type ?? "", resolved.isResolved);
     prepared.add(name);
-  }
-
-  async function prepareHostPath({ path, type = "" }: HostPathVolumeSource): Promise<void> {
-    const resolved = await guard.resolve(path);
-    await host.prepareHostPath(resolved.path, type, resolved.isResolved);
   }
 
   /** Sets the mode and group only on a new volume. After that, the containers control both. */
@@ -276,8 +273,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         features,
         storage,
         async sourceOf(volume) {
-          // The path may have been removed since the pod's setup.
-          if (volume.hostPath && isCreatedOnDemand(volume.hostPath)) await prepareHostPath(volume.hostPath);
+          if (volume.hostPath) await setUpHostPath(pod, volume);
           const path = directoryOf(pod, volume);
           const persistent = storage.boundVolume(pod, volume.name!);
           return volume.hostPath || (persistent && hostPathOfVolume(persistent)) ? guard.resolve(path) : { path };
