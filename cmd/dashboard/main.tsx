@@ -21,5 +21,7 @@ function App() {
 setComposition(composition);
 setHost(nodeHost);
 startNavigation();
-await Promise.allSettled([startLanguage(translations), startSession()]);
-render(<App />, document.getElementById("app")!);
+// A top-level await would make the bundler split the first download into many small chunks.
+void Promise.allSettled([startLanguage(translations), startSession()]).then(() =>
+  render(<App />, document.getElementById("app")!),
+);
