@@ -391,9 +391,12 @@ export class PodWorker {
 
   async #pass(): Promise<void> {
     const { world, events } = this.#base;
+    const wasBusy = [...this.#busy];
     const found = await this.#parts.runtimeCache.pod(this.#uid);
     await this.#messages.read(this.#pod, found.containers);
     if (this.#state === "stopped") return;
+    // `found` may lack the result of an action that has finished meanwhile, and the plan would then repeat that action.
+    if (wasBusy.some((key) => !this.#busy.has(key))) return this.wake();
     this.#decideTermination();
     this.#watchProbes(found);
     const view = this.#viewOf(found);
