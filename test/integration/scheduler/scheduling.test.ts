@@ -181,7 +181,7 @@ test("no node is over-committed, and equal nodes share the load", async () => {
   await cluster.until(() => {
     const pods = [...cluster.pods.list()];
     const waiting = pods.filter((pod) => findCondition(pod.status?.conditions, "PodScheduled")?.status === "False");
-    return pods.length === 20 && waiting.length === 8;
+    return pods.length === 20 && waiting.length === 8 && pods.filter(({ spec }) => spec?.nodeName).length === 12;
   });
   const perNode = Map.groupBy([...cluster.pods.list()], (pod) => pod.spec?.nodeName ?? "");
   expect(["n1", "n2", "n3"].map((name) => perNode.get(name)?.length)).toEqual([4, 4, 4]);
