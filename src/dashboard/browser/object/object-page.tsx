@@ -15,8 +15,8 @@ import { t } from "../state/preferences.ts";
 import { Actions } from "./actions.tsx";
 import type { ViewProps } from "./view.ts";
 import { tabsOf, viewOf } from "./views.ts";
+import { Logs } from "./index.ts";
 
-const Logs = lazy(async () => (await import("./logs.tsx")).Logs);
 const Terminal = lazy(() => host.loadTerminal());
 const Edit = lazy(async () => (await import("../editor/edit.tsx")).Edit);
 const History = lazy(async () => (await import("../editor/history.tsx")).History);
