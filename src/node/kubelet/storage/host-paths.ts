@@ -32,7 +32,7 @@ export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumeP
     // As upstream, `fsGroup` does not apply to a hostPath.
     if (hostPath) return { path, isResolved, readOnly, appliesFsGroup: false, usage };
     const restrictions = mountRestrictionsOf(mountOptions);
-    if (!isBlock) await checkHostMount(path, restrictions);
+    if (!isBlock && restrictions.length > 0) await checkHostMount(path, restrictions);
     // Expansion is a no-op, because the administrator has already enlarged the storage.
     return {
       path,
