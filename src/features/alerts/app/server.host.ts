@@ -1,6 +1,6 @@
 /**
  * Code shared by the two alert senders, and the sender that every server runs for times when the store has no leader.
- * The leader's sender is in leader.ts.
+ * The leader's sender is in leader.host.ts.
  */
 import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
