@@ -324,7 +324,10 @@ const filesWithIo: readonly string[] = [
   "lab/library/platforms/**",
   "lab/sim/{run,simulate}.ts",
   "features/ingress/acme/dns-update.ts",
-  "lib/base/{crc32,disk-reserve,files,io,owner,proxy-option,quiet-world,reopen-listener,run-program}.ts",
+  "lib/base/{io,quiet-world}.ts",
+  "lib/base/encoding/crc32.ts",
+  "lib/base/net/{proxy-option,reopen-listener}.ts",
+  "lib/base/os/{disk-reserve,files,owner,run-program}.ts",
   "lib/grpc/sockets/**",
   "lib/http/gzip.ts",
   "lib/http/sockets/**",
@@ -342,7 +345,7 @@ const filesWithIo: readonly string[] = [
   "node/images/io.ts",
   "features/registry/server/{content,manifests,registry,uploads}.ts",
   "node/egress/io.ts",
-  "lib/base/lookup.ts",
+  "lib/base/net/lookup.ts",
   "features/ingress/proxy/{io,listener/listener,filters/password-hashes}.ts",
   "node/kubelet/linux/**",
   "node/kubelet/server/{https-server,metrics-ports,sockets}.ts",
@@ -373,10 +376,10 @@ const filesWithIo: readonly string[] = [
   "store/member/thread/{consensus-thread,consensus-worker}.ts",
 ];
 
-/** Files that write, rename or sync without `lib/base/files.ts`, as globs below src/, grouped by reason. */
+/** Files that write, rename or sync without `lib/base/os/files.ts`, as globs below src/, grouped by reason. */
 const filesWithRawWrites: Readonly<Record<string, readonly string[]>> = {
   "they implement durability, or stream data that they sync themselves": [
-    "lib/base/files.ts",
+    "lib/base/os/files.ts",
     "lib/log-file/log-file.ts",
     "features/backup/restic/rest-server.ts",
     "cluster/upgrade/{binaries,upgrade-agent}.ts",
@@ -600,7 +603,7 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("lasting state is written through lib/base/files.ts", () => {
+  test("lasting state is written through lib/base/os/files.ts", () => {
     const globs = Object.values(filesWithRawWrites).flatMap((patterns) => patterns.map((each) => new Glob(each)));
     const functions =
       /\b(?:(?:writeFile|appendFile|copyFile|cp|rename|link|fsync|fdatasync)(?:Sync)?|createWriteStream)\b/;

@@ -8,8 +8,8 @@ import { gzip } from "#apiserver/gzip.browser.ts";
 import * as portableWidth from "#cli/output/width.browser.ts";
 import { widthOf } from "#cli/output/width.ts";
 import { createTokenKeys } from "#lab/library/platforms/token-keys.ts";
-import * as portableDigest from "#lib/base/digest.browser.ts";
-import * as portableCrc from "#lib/base/crc32.browser.ts";
+import * as portableDigest from "#lib/base/encoding/digest.browser.ts";
+import * as portableCrc from "#lib/base/encoding/crc32.browser.ts";
 import { crc32, digestOf } from "#lib/base/index.ts";
 import { createKey } from "#lib/pki/index.ts";
 

@@ -1,30 +1,39 @@
-export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
-export { type Backoff, backoffMs, exactBackoffMs, pollDelayMs } from "./backoff.ts";
-export { formatBinaryBytes, formatBytes } from "./byte-size.ts";
-export {
-  type ByteReader,
-  type ByteStream,
-  closeStream,
-  createByteReader,
-  joinStreams,
-  streamOf,
-  streamPair,
-} from "./byte-stream.ts";
-export { concatBytes } from "./bytes.ts";
-export { Counts } from "./counts.ts";
-export { Connections, ConnectionsByAddress, type ConnectionUsage } from "./connections.ts";
-export { crc32 } from "./crc32.ts";
 export type { Diagnosis } from "./diagnosis.ts";
-export { digestOf } from "./digest.ts";
-export type { DiskReserve } from "./disk-reserve.ts";
-export { durationUnits, formatDuration, formatDurationNanos, parseDuration, parseDurationNanos } from "./duration.ts";
-export * from "./egress.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
-export { escapeControls } from "./escape-controls.ts";
+export { mulberry32 } from "./fake-world.ts";
 export { formatConflicts, formats, type FormatTable, UnreadableFormatError } from "./formats.ts";
-export { compareNumbers, type Int64, isNumeric, jsonInteger, jsonNumber, parseJson, readJson } from "./int64.ts";
-export * from "./ip.ts";
+export { quietWorld } from "./quiet-world.ts";
+export { randomId } from "./random-id.ts";
+export { timerMsMax } from "./world.ts";
+export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
+export { firstIndexes, repeatsIn } from "./collections/duplicates.ts";
+export { Heap } from "./collections/heap.ts";
+export { lookupTable } from "./collections/lookup-table.ts";
+export { mapValues } from "./collections/map-values.ts";
+export { freezeShared, shared, type DeepReadonly } from "./collections/readonly.ts";
+export { Table } from "./collections/table.ts";
+export { ApplyLoop } from "./concurrency/apply-loop.ts";
+export { type Backoff, backoffMs, exactBackoffMs, pollDelayMs } from "./concurrency/backoff.ts";
+export type { KeepRunning, Running } from "./concurrency/keep-running.ts";
+export { KeyedLock } from "./concurrency/keyed-lock.ts";
+export { repeat } from "./concurrency/repeat.ts";
+export { Semaphore } from "./concurrency/semaphore.ts";
+export { sleep, untilAborted, within } from "./concurrency/sleep.ts";
+export { formatBinaryBytes, formatBytes } from "./encoding/byte-size.ts";
+export { concatBytes } from "./encoding/bytes.ts";
+export { crc32 } from "./encoding/crc32.ts";
+export { digestOf } from "./encoding/digest.ts";
+export { escapeControls } from "./encoding/escape-controls.ts";
+export {
+  compareNumbers,
+  type Int64,
+  isNumeric,
+  jsonInteger,
+  jsonNumber,
+  parseJson,
+  readJson,
+} from "./encoding/int64.ts";
 export {
   cloneJson,
   equalJson,
@@ -34,31 +43,36 @@ export {
   type JsonObject,
   replaceMembers,
   setKey,
-} from "./json.ts";
-export type { KeepRunning, Running } from "./keep-running.ts";
-export { largestClient, networkOfClient } from "./largest-client.ts";
-export { KeyedLock } from "./keyed-lock.ts";
-export { linesOf } from "./lines.ts";
-export { lookupTable } from "./lookup-table.ts";
-export { mulberry32 } from "./fake-world.ts";
-export { followClockSteps, isFromFuture } from "./clock-steps.ts";
-export { Heap } from "./heap.ts";
-export * from "./process-usage.ts";
-export { freezeShared, shared, type DeepReadonly } from "./readonly.ts";
-export { mapValues } from "./map-values.ts";
-export { quietWorld } from "./quiet-world.ts";
-export { repeat } from "./repeat.ts";
-export { firstIndexes, repeatsIn } from "./repeats.ts";
-export { canonicalDomain, parseResolvConf } from "./resolv-conf.ts";
-export { dueAtMs, lateAtMs, retained } from "./schedule.ts";
-export { Semaphore } from "./semaphore.ts";
-export { sleep, untilAborted, within } from "./sleep.ts";
-export { Table } from "./table.ts";
-export { TokenBucket, type Rate } from "./token-bucket.ts";
-export { tlsCiphers } from "./tls-ciphers.ts";
-export { randomId } from "./random-id.ts";
-export { timerMsMax } from "./world.ts";
-export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
-export { isWithin } from "./paths.ts";
-export { type CredentialState, OpenStreams, type StreamCredential } from "./open-streams.ts";
-export { unverifiedClaims } from "./unverified-claims.ts";
+} from "./encoding/json.ts";
+export { linesOf } from "./encoding/lines.ts";
+export { unverifiedClaims } from "./encoding/unverified-claims.ts";
+export { Connections, ConnectionsByAddress, type ConnectionUsage } from "./limits/connections.ts";
+export { Counts } from "./limits/counts.ts";
+export { largestClient, networkOfClient } from "./limits/largest-client.ts";
+export { type CredentialState, OpenStreams, type StreamCredential } from "./limits/open-streams.ts";
+export { TokenBucket, type Rate } from "./limits/token-bucket.ts";
+export {
+  type ByteReader,
+  type ByteStream,
+  closeStream,
+  createByteReader,
+  joinStreams,
+  streamOf,
+  streamPair,
+} from "./net/byte-stream.ts";
+export * from "./net/egress.ts";
+export * from "./net/ip.ts";
+export { canonicalDomain, parseResolvConf } from "./net/resolv-conf.ts";
+export { tlsCiphers } from "./net/tls-ciphers.ts";
+export type { DiskReserve } from "./os/disk-reserve.ts";
+export { isWithin } from "./os/paths.ts";
+export * from "./os/process-usage.ts";
+export { followClockSteps, isFromFuture } from "./time/clock-steps.ts";
+export {
+  durationUnits,
+  formatDuration,
+  formatDurationNanos,
+  parseDuration,
+  parseDurationNanos,
+} from "./time/duration.ts";
+export { dueAtMs, lateAtMs, retained } from "./time/schedule.ts";

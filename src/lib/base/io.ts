@@ -2,19 +2,19 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { IdleCollections, checkIntervalMs } from "./idle-collections.ts";
-import { escapeControls } from "./escape-controls.ts";
+import { IdleCollections, checkIntervalMs } from "./os/idle-collections.ts";
+import { escapeControls } from "./encoding/escape-controls.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
-export { findDiskShortage, statFileSystem } from "./disk-reserve.ts";
-export * from "./files.ts";
-export { ownerDigestOf, pinOwner } from "./owner.ts";
+export { findDiskShortage, statFileSystem } from "./os/disk-reserve.ts";
+export * from "./os/files.ts";
+export { ownerDigestOf, pinOwner } from "./os/owner.ts";
 export { createTextLogger, type LogLevel };
-export { lookupAddresses } from "./lookup.ts";
-export { isProxied, proxyOptionFor } from "./proxy-option.ts";
-export { type ListenAddress, reopenListener } from "./reopen-listener.ts";
-export { ProgramError, runProgram, watchIdleness } from "./run-program.ts";
+export { lookupAddresses } from "./net/lookup.ts";
+export { isProxied, proxyOptionFor } from "./net/proxy-option.ts";
+export { type ListenAddress, reopenListener } from "./net/reopen-listener.ts";
+export { ProgramError, runProgram, watchIdleness } from "./os/run-program.ts";
 
 export const systemClock: Clock = {
   now: () => Date.now(),

@@ -7,7 +7,7 @@
  */
 import * as v from "valibot";
 import { checkFormat, type formats } from "../formats.ts";
-import { isJsonObject } from "../json.ts";
+import { isJsonObject } from "../encoding/json.ts";
 
 export type Schema<T = unknown> = v.GenericSchema<unknown, T>;
 

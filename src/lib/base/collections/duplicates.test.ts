@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { firstIndexes, repeatsIn } from "./repeats.ts";
+import { firstIndexes, repeatsIn } from "./duplicates.ts";
 
 test("an element is a repeat if it equals an earlier element", () => {
   const list = ["a", "b", "a", "", "", "b"];

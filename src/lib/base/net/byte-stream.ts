@@ -1,4 +1,4 @@
-import { untilAborted } from "./sleep.ts";
+import { untilAborted } from "../concurrency/sleep.ts";
 
 /** Both directions of a connection. */
 export interface ByteStream {

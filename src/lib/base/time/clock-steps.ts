@@ -1,5 +1,5 @@
-import { repeat } from "./repeat.ts";
-import type { Cancel, Clock } from "./world.ts";
+import { repeat } from "../concurrency/repeat.ts";
+import type { Cancel, Clock } from "../world.ts";
 
 const periodMs = 5_000;
 /**

@@ -1,5 +1,5 @@
 /** Exponential backoff. The caller counts the failures and waits. */
-import type { Random } from "./world.ts";
+import type { Random } from "../world.ts";
 
 export interface Backoff {
   readonly initialMs: number;

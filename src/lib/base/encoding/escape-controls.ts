@@ -1,4 +1,4 @@
-import { lookupTable } from "./lookup-table.ts";
+import { lookupTable } from "../collections/lookup-table.ts";
 
 /** The same escapes that kubectl prints. */
 const shortForms = lookupTable<string>({ "\x1b": "^[", "\r": "\\r" });

@@ -3,7 +3,7 @@
  * new address per connection, so counting by address is not enough. Counting only by /64 is not enough either, because
  * all pods of a node share one. Clients are therefore ranked by network first, then by address.
  */
-import { formatIp, networkOf, parseIp, withoutMapping } from "./ip.ts";
+import { formatIp, networkOf, parseIp, withoutMapping } from "../net/ip.ts";
 
 /** Returns the /64 of an IPv6 address. An IPv4 address is returned unchanged. */
 export function networkOfClient(address: string): string {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Connections, ConnectionsByAddress } from "./connections.ts";
-import { createFakeWorld, mulberry32 } from "./fake-world.ts";
+import { createFakeWorld, mulberry32 } from "../fake-world.ts";
 
 /** In these tests, a connection's address is the first letter of its name. */
 function limited(openFilesMax = 1000) {

@@ -1,4 +1,4 @@
-import type { Cancel, Clock } from "./world.ts";
+import type { Cancel, Clock } from "../world.ts";
 
 /** Runs `work` repeatedly, waiting `pauseMs` before each run, including the first. `work` must not reject. */
 export function repeat(clock: Pick<Clock, "after">, pauseMs: number, work: () => Promise<void> | void): Cancel {

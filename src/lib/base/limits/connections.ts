@@ -5,7 +5,7 @@
  * may carry watches.
  */
 import { networkOfClient } from "./largest-client.ts";
-import type { Cancel, Clock } from "./world.ts";
+import type { Cancel, Clock } from "../world.ts";
 
 export interface ConnectionsOptions<T> {
   readonly clock: Clock;

@@ -3,7 +3,7 @@
  *
  * @see https://pkg.go.dev/time#ParseDuration
  */
-import { lookupTable } from "./lookup-table.ts";
+import { lookupTable } from "../collections/lookup-table.ts";
 
 /** Go's units in nanoseconds. Microseconds are written with a `u`, the micro sign or the Greek letter mu. */
 export const durationUnits = lookupTable<number>({

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ApplyLoop } from "./apply-loop.ts";
-import { createFakeWorld } from "./fake-world.ts";
+import { createFakeWorld } from "../fake-world.ts";
 
 function start() {
   const world = createFakeWorld();

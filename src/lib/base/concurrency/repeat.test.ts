@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "./fake-world.ts";
+import { createFakeWorld } from "../fake-world.ts";
 import { repeat } from "./repeat.ts";
 
 test("work repeats after each pause, without overlap, until it is canceled", async () => {

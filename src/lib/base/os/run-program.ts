@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { parseProcessUsage } from "./process-usage.ts";
-import type { Cancel } from "./world.ts";
+import type { Cancel } from "../world.ts";
 
 export interface ProgramOptions {
   /** Kills the subprocess after this long. Defaults to 30 s. Pass `Infinity` together with `stallMs` or `signal`. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { followClockSteps } from "./clock-steps.ts";
-import { createFakeWorld } from "./fake-world.ts";
+import { createFakeWorld } from "../fake-world.ts";
 
 test("clock steps are detected in both directions, and small corrections are ignored", async () => {
   const world = createFakeWorld();

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { piecesOf, splits } from "#test/support/splits.ts";
-import { streamOf } from "./byte-stream.ts";
+import { streamOf } from "../net/byte-stream.ts";
 import { linesOf } from "./lines.ts";
 
 test("any chunking yields the same lines, or the same error for a long line", async () => {

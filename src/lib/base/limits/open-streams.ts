@@ -2,8 +2,8 @@
  * The long-running requests of a server, by credential. A stream is closed when its credential or its permission is
  * definitely gone, and never because a check failed.
  */
-import { repeat } from "./repeat.ts";
-import type { Cancel, World } from "./world.ts";
+import { repeat } from "../concurrency/repeat.ts";
+import type { Cancel, World } from "../world.ts";
 
 /** `revoked` covers every definite rejection other than expiry. */
 export type CredentialState = "valid" | "expired" | "revoked" | "unknown";

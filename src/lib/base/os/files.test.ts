@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectorySync, replaceFile, replaceFileSync } from "./files.ts";
-import { temporaryDirectory } from "./io.ts";
+import { temporaryDirectory } from "../io.ts";
 
 test.each([replaceFile, replaceFileSync])(
   "%p creates parents, sets the mode, and follows no leftover link",

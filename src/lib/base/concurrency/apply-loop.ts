@@ -3,8 +3,8 @@
  * when another process has undone it.
  */
 import { backoffMs } from "./backoff.ts";
-import { errorMessageWithCauses } from "./error-message.ts";
-import type { Cancel, Logger, World } from "./world.ts";
+import { errorMessageWithCauses } from "../error-message.ts";
+import type { Cancel, Logger, World } from "../world.ts";
 
 export interface ApplyLoopOptions {
   readonly world: World;
