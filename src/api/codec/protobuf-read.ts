@@ -3,8 +3,7 @@
  * encoded object. The result has the same form as parsed JSON, and read-object.ts normalizes both.
  */
 import { FIXED64, LENGTH, WireReader } from "#lib/protobuf/index.ts";
-import { formatDurationNanos } from "#lib/base/index.ts";
-import { base64Of, jsonOf } from "./bytes.ts";
+import { formatDurationNanos, parseJson } from "#lib/base/index.ts";
 import type { EitherType, Field, ListType, ScalarType, StructType, Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";
@@ -287,3 +286,14 @@ class MessageReader extends WireReader {
 
 const isNumeric = ({ scalar }: ScalarType): boolean =>
   scalar === "bool" || scalar === "int32" || scalar === "int64" || scalar === "float64";
+
+/** Byte fields of protobuf messages. In JSON they are base64, or their content is JSON itself. */
+const base64Of = (bytes: Uint8Array): string => bytes.toBase64();
+
+function jsonOf(bytes: Uint8Array): unknown {
+  try {
+    return parseJson(new TextDecoder().decode(bytes));
+  } catch (error) {
+    throw new DecodeError(`json: ${error instanceof Error ? error.message : String(error)}`);
+  }
+}

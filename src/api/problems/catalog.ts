@@ -1,7 +1,7 @@
 /** The problems that a program can report, as one value that a composition root passes to its consumers. */
+import { getKey } from "#lib/base/index.ts";
 import { nestByCause, type RootProblem } from "./causes.ts";
 import type { ProblemDefinition, ProblemText } from "./definition.ts";
-import { type Explainable, fillText } from "./explain.ts";
 import { applyRules, type Observation, type RuleSet } from "./find.ts";
 import type { Problem } from "./problem.ts";
 import type { CoreState, LocalState, ProblemSource } from "./state.ts";
@@ -33,4 +33,14 @@ export function createProblemCatalog<State extends CoreState, Code extends strin
     groupByCause: (problems) => nestByCause(problems, definitions),
     explain: (problem, texts = definitions) => fillText(problem, texts[problem.code]!),
   };
+}
+
+type Explainable = Pick<Problem, "code" | "object" | "parameters" | "remedy">;
+
+/** Fills in the placeholders in `text`. A remedy set on the problem overrides the default remedy. */
+function fillText({ object, parameters, remedy }: Explainable, text: ProblemText): ProblemText {
+  const values: Readonly<Record<string, unknown>> = { ...object, ...parameters };
+  const fill = (template: string) =>
+    template.replace(/\{(\w+)\}/g, (whole, name: string) => String(getKey(values, name) ?? whole));
+  return { what: fill(text.what), remedy: remedy ?? fill(text.remedy) };
 }

@@ -1,5 +1,4 @@
 /** Runs the admission plugins in order: first every `admit`, then every `validate` on the final object. */
-import { enabledPlugins } from "./enabled-plugins.ts";
 import type { AdmissionPlugin, AdmissionRequest, AdmissionSettings, PluginConfiguration } from "./plugin.ts";
 import { Reinvocation } from "./reinvocation.ts";
 
@@ -71,4 +70,21 @@ async function configure(plugin: AdmissionPlugin, given: PluginConfiguration | u
     const where = "in the file of --admission-control-config-file";
     throw new Error(`the admission plugin ${name} needs a configuration ${where}`, { cause: error });
   }
+}
+
+/** Returns the enabled plugins. Throws if a flag names an unknown plugin. */
+export function enabledPlugins(
+  all: readonly AdmissionPlugin[],
+  { enable, disable }: Pick<AdmissionSettings, "enable" | "disable">,
+): readonly AdmissionPlugin[] {
+  const required = all.filter(({ isRequired }) => isRequired).map(({ name }) => name);
+  const known = all.map(({ name }) => name);
+  for (const name of [...enable, ...disable]) {
+    if (!known.includes(name)) throw new Error(`there is no admission plugin ${name}; known are ${known.join(", ")}`);
+  }
+  for (const name of disable) {
+    if (required.includes(name)) throw new Error(`the admission plugin ${name} cannot be disabled`);
+    if (enable.includes(name)) throw new Error(`the admission plugin ${name} is both enabled and disabled`);
+  }
+  return all.filter(({ name, isOptional }) => !disable.includes(name) && (!isOptional || enable.includes(name)));
 }

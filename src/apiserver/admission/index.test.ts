@@ -1,8 +1,7 @@
 /** Which requests each admission plugin sees, and which plugins can be disabled or cached. */
 import { expect, test } from "bun:test";
 import { kinds, resources } from "#api/index.ts";
-import { AdmissionChain } from "./chain.ts";
-import { enabledPlugins } from "./enabled-plugins.ts";
+import { AdmissionChain, enabledPlugins } from "./chain.ts";
 import { reuseDependencies } from "./index.ts";
 import { requestOf, startPlugin, startPlugins } from "#test/integration/admission/harness.ts";
 

@@ -17,7 +17,6 @@ import type { AuditLog } from "./audit-log.ts";
 import { auditEvent, targetName } from "./event.ts";
 import type { Stage } from "./policy.ts";
 import { AuditRecord } from "./record.ts";
-import { withEnd } from "./stream-end.ts";
 
 type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
 /**
@@ -185,4 +184,29 @@ function observeEnd(context: RequestContext, record: AuditRecord, response: Resp
   }
   if (response.body === null) return response;
   return new Response(withEnd(response.body as ReadableStream<Uint8Array>, record.beginStream()), response);
+}
+
+/** Wraps a stream so that `onEnd` is called once when it ends, fails or is canceled. */
+function withEnd<T>(stream: ReadableStream<T>, onEnd: () => void): ReadableStream<T> {
+  const reader = stream.getReader();
+  return new ReadableStream<T>(
+    {
+      async pull(controller) {
+        try {
+          const { done, value } = await reader.read();
+          if (!done) return controller.enqueue(value);
+          controller.close();
+        } catch (error) {
+          controller.error(error);
+        }
+        onEnd();
+      },
+      cancel(reason) {
+        onEnd();
+        return reader.cancel(reason);
+      },
+    },
+    // The source has a queue of its own.
+    { highWaterMark: 0 },
+  );
 }

@@ -2,11 +2,12 @@
 import { KubeletRenewal } from "#cluster/credential-rotation/index.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
+import { Registry } from "#lib/metrics/index.ts";
+import { describeCertificate } from "#lib/pki/index.ts";
 import { defineHostComponent, type Live, started } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { formatCertificateMetrics } from "./certificate-metrics.ts";
-import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
+import { nodeAccess, type NodeAccess, nodeIdentity, podNetwork } from "./node.ts";
 import { startSubprocess, subprocesses, type Subprocesses, subprocessHealth } from "./subprocesses.host.ts";
 
 export const kubeletProcess = defineHostComponent({
@@ -104,4 +105,21 @@ export function remoteImageCommands(
     buildSelf: remote("buildSelf"),
     remove: remote("remove"),
   };
+}
+
+/** A node renews both certificates together, so a failed renewal counts for both. */
+function formatCertificateMetrics(access: NodeAccess, nowMs: number): string {
+  const registry = new Registry();
+  const tls = access.kubeletTls();
+  for (const [use, { certificate }] of Object.entries({ server: tls, client: tls.client })) {
+    registry
+      .gauge(`kubelet_certificate_manager_${use}_ttl_seconds`, `Remaining lifetime of the ${use} certificate`)
+      .set(Math.floor((describeCertificate(certificate, "").notAfterMs - nowMs) / 1000));
+  }
+  for (const prefix of ["kubelet_server", "kubelet_certificate_manager_client"]) {
+    registry
+      .counter(`${prefix}_expiration_renew_errors`, "Number of failed certificate renewals")
+      .set(access.failedRenewals());
+  }
+  return registry.format();
 }

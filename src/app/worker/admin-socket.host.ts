@@ -1,5 +1,7 @@
 import { renewWorkerCertificates } from "#cluster/certificates/index.ts";
 import { createDeparture } from "#cluster/membership/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import { errorMessage, within, type World } from "#lib/base/index.ts";
 import { commonAdministration } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.host.ts";
 import { adminSocketServer, endNode, nodeClient, nodeIdentity } from "../common/node.ts";
@@ -7,8 +9,8 @@ import { subprocesses } from "../common/subprocesses.host.ts";
 import { defineHostComponent, stoppedBy, whileRunning } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { certificates } from "./certificates.host.ts";
-import { checkConnection } from "./connection.ts";
 import { serverList } from "./server-list.host.ts";
+import type { WorkerConnection } from "../admin-socket/methods.ts";
 
 export const adminSocket = defineHostComponent({
   name: "admin-socket",
@@ -52,3 +54,17 @@ export const adminSocket = defineHostComponent({
     return stoppedBy(withdraw);
   },
 });
+
+const answerWithinMs = 4_000;
+
+/** Succeeds only through a server with a quorum. Never rejects. */
+function checkConnection({ clock }: World, client: Client, nodeName: string): Promise<WorkerConnection> {
+  const result = Promise.all([
+    client.get(resourceReferences.nodes, { name: nodeName }),
+    client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` }),
+  ]).then(
+    ([node, { items: pods }]) => ({ node, pods }),
+    (error: unknown) => ({ problem: errorMessage(error) }),
+  );
+  return within(clock, answerWithinMs, { result, late: { problem: `no response within ${answerWithinMs / 1000} s` } });
+}

@@ -1,6 +1,6 @@
 /** Compares the default admission plugins with the defaults of upstream's latest minor release. */
 import { expect, test } from "bun:test";
-import { enabledPlugins } from "#apiserver/admission/enabled-plugins.ts";
+import { enabledPlugins } from "#apiserver/admission/chain.ts";
 import { allPlugins } from "#apiserver/admission/index.ts";
 import type { PluginContext } from "#apiserver/admission/plugin.ts";
 import { additions } from "#cmd/agent/api-server.ts";

@@ -3,25 +3,25 @@ import {
   dumpYaml,
   encodeBody,
   encodeMessage,
+  encodeWatchFrame,
   enveloped,
   groupVersion,
-  protobufMediaType,
-  typeOf,
   type KubeObject,
   type LocalEvent,
+  protobufMediaType,
   type ResourceDefinition,
   type StructType,
+  typeOf,
   type WatchEventType,
 } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
+import { type Clock, concatBytes, type DeepReadonly } from "#lib/base/index.ts";
 import type { EventEncoder } from "../../cache/entry.ts";
 import type { WatchEncoders } from "../../cache/watch-stream.ts";
 import { withoutOwners } from "../../registry/copy.ts";
-import { type Clock, concatBytes, type DeepReadonly } from "#lib/base/index.ts";
 import { decodeWithoutOwners } from "../../registry/shortcuts/shared-objects.ts";
 import { encodeText, spliced, splicedWithoutKind, type Stored } from "../../registry/stored.ts";
 import type { Versions } from "../../registry/versions.ts";
-import { framings } from "./watch-framing.ts";
 import type { Encoding, Negotiated } from "./negotiate.ts";
 import { formOf } from "./forms.ts";
 import { partialMetadata, tableOf, type IncludeObject } from "./table.ts";
@@ -196,3 +196,22 @@ export function encodeDocument(document: object, encoding: Encoding, isIndented 
       return encodeText(JSON.stringify(document, null, isIndented ? 2 : 0));
   }
 }
+
+interface Framing {
+  frame(type: WatchEventType, object: readonly Uint8Array[]): Uint8Array;
+}
+
+const prefixes = new Map<WatchEventType, Uint8Array>();
+const suffix = encodeText("}\n");
+
+/** Frames events in a watch stream: newline-delimited for JSON, length-prefixed for protobuf. */
+const framings: Readonly<Record<"json" | "protobuf", Framing>> = {
+  json: {
+    frame(type, object) {
+      let prefix = prefixes.get(type);
+      if (prefix === undefined) prefixes.set(type, (prefix = encodeText(`{"type":"${type}","object":`)));
+      return concatBytes([prefix, ...object, suffix]);
+    },
+  },
+  protobuf: { frame: encodeWatchFrame },
+};

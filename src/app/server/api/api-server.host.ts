@@ -1,10 +1,13 @@
 /** The API server's access to the host. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { type ApiServer, type ApiServerOptions, createKubeletConnector, createWorkerThread } from "#apiserver/index.ts";
 import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
 import { readCertificateList } from "#cluster/certificates/index.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
 import { splitHostPort } from "#lib/base/index.ts";
+import { join } from "node:path";
+import { builtPath } from "#lib/base/io.ts";
+import { openWebAssets, type ServeWebAssets } from "#lib/web-assets/io.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import type { Environment, ValuesOf } from "../../components/component.ts";
 import { onHost } from "../../components/on-host.ts";
@@ -18,7 +21,6 @@ import { scheduleMetrics } from "../snapshots/snapshot-schedule.ts";
 import { storeBytesMax } from "../store/store.ts";
 import { administrator, nodeState } from "./identities.ts";
 import { localClient } from "./local-client.host.ts";
-import { builtWebAssets } from "./web-assets.ts";
 import { apiServerNeeds } from "./api-server-needs.ts";
 
 type HostOptions = Partial<ApiServerOptions> & Pick<ApiServerOptions, "serviceAccounts" | "version" | "kubelet">;
@@ -87,3 +89,18 @@ async function answersAt(address: string): Promise<boolean> {
   const { host, port } = splitHostPort(address);
   return (await tryConnect({ address: host, port: Number(port) })) !== "none";
 }
+
+/** Opens the web assets that scripts/web-assets.ts has built. */
+function builtWebAssets(): ReadonlyMap<string, ServeWebAssets> {
+  const folder = builtPath("sites");
+  const list = join(folder, "names.json");
+  if (!existsSync(list)) return new Map([["ui", explainMissingBuild]]);
+  const names = JSON.parse(readFileSync(list, "utf8")) as readonly string[];
+  return new Map(names.map((name) => [name, openWebAssets(join(folder, name))]));
+}
+
+/** Only a node that runs from source can lack the assets. */
+const explainMissingBuild: ServeWebAssets = async () =>
+  new Response('The dashboard is not built. Open the link that "npm run dev" prints, or run "npm run build".\n', {
+    status: 404,
+  });

@@ -2,15 +2,17 @@
 import type { Client } from "#api/client/index.ts";
 import { resources } from "#api/index.ts";
 import { type ApiServer, createApiServer } from "#apiserver/index.ts";
+import { leaderKeyName } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { nodeClient } from "../../common/node.ts";
 import { defineComponent, started, type Started } from "../../components/component.ts";
 import { isDnsSubjectToPolicies } from "../../config/features.ts";
 import { admissionSettings } from "./admission.ts";
-import { componentStatuses } from "./component-statuses.ts";
 import { nodeUser } from "./identities.ts";
 import { type LocalCaller, localClient } from "./local-client.host.ts";
 import { apiServerNeeds } from "./api-server-needs.ts";
 import { apiServerHostOptions } from "./api-server.host.ts";
+import type { Feature, NodeConfig } from "../../config/node-config.ts";
 
 export interface LocalApiServer extends ApiServer {
   /** Returns an in-process client. Its requests go through authorization and admission like any others. */
@@ -70,3 +72,17 @@ export const clientOfServer = defineComponent({
   start: ({ config, apiServer }) =>
     started(apiServer.clientFor({ user: nodeUser(config.nodeName), userAgent: "kubelet" })),
 });
+
+/** Scheduler and controller manager health for the ComponentStatus API. Both run on the leader. */
+function componentStatuses({ disabled }: NodeConfig, storage: Storage) {
+  const check = (feature: Feature) => async (): Promise<string | undefined> => {
+    if (disabled.has(feature)) return `this server runs without the ${feature}`;
+    // The read is linearizable, so it also fails while Raft has no leader.
+    const { kvs } = await storage.range({ key: leaderKeyName, keysOnly: true });
+    return kvs.length > 0 ? undefined : "no server is the leader";
+  };
+  return [
+    { name: "scheduler", check: check("scheduler") },
+    { name: "controller-manager", check: check("controllers") },
+  ];
+}

@@ -6,7 +6,6 @@ import { parseDuration } from "../../arguments/duration.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { formatData, isDataFormat } from "../../output/format.ts";
-import { sparkline } from "../../output/sparkline.ts";
 import { formatTable } from "../../output/table.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -130,3 +129,11 @@ const dataOf = ([name, points]: readonly [string, readonly Point[]]) => ({
   name,
   usage: points.map(([atMs, cpuCores, memoryBytes]) => ({ time: new Date(atMs).toISOString(), cpuCores, memoryBytes })),
 });
+
+const bars = "▁▂▃▄▅▆▇█";
+
+/** Draws one bar for each value, from zero to the largest one, and a gap for `undefined`. */
+export function sparkline(values: readonly (number | undefined)[]): string {
+  const top = Math.max(...values.map((each) => each ?? 0)) || 1;
+  return values.map((each) => (each === undefined ? " " : bars[Math.ceil((each / top) * (bars.length - 1))])).join("");
+}

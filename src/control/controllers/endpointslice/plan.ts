@@ -5,7 +5,6 @@ import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { familyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
-import { hintsFor } from "./hints.ts";
 import { distribute, endpointId, type Group, groupKey, type SlicePlan } from "./slices.ts";
 import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
@@ -100,4 +99,25 @@ function labelsFor(service: Service): Record<string, string> {
 
 function byName(a: Pod, b: Pod): number {
   return a.metadata.name! < b.metadata.name! ? -1 : 1;
+}
+
+/**
+ * Computes an endpoint's routing hints from the Service's `spec.trafficDistribution`. Service proxies honor them. Pure.
+ */
+function hintsFor(
+  service: Service,
+  { nodeName, zone }: { readonly nodeName: string | undefined; readonly zone: string | undefined },
+): Pick<Endpoint, "hints"> {
+  // The annotation takes precedence over the field.
+  if (wantsTopologyHints(service)) return {};
+  const forZones = zone ? { forZones: [{ name: zone }] } : {};
+  switch (service.spec?.trafficDistribution) {
+    case "PreferClose":
+    case "PreferSameZone":
+      return zone ? { hints: forZones } : {};
+    case "PreferSameNode":
+      return nodeName ? { hints: { ...forZones, forNodes: [{ name: nodeName }] } } : {};
+    default:
+      return {};
+  }
 }

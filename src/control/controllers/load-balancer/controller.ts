@@ -3,8 +3,15 @@
  * from one snapshot. This controller is the only allocator of ports on the nodes (decision 0139). Gateways and Compose
  * projects request their ports by creating Services, and the controller also accounts for the host ports of pods.
  */
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
-import { addressPools, serviceNameLabel } from "#api/index.ts";
+import { createOwnWrites, type EventReport, resourceReferences } from "#api/client/index.ts";
+import {
+  type AddressPool,
+  addressPools,
+  formatTime,
+  semanticallyEqual,
+  serviceNameLabel,
+  setCondition,
+} from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
@@ -12,8 +19,7 @@ import { unlessChanged, writeAll } from "../shared/writes.ts";
 import type { PoolFacts } from "./facts.ts";
 import { concernsAddresses } from "./node-addresses.ts";
 import { planBalances } from "./plan.ts";
-import { planPoolStatus } from "./pool-status.ts";
-import { usablePools } from "./pools.ts";
+import { type PoolReport, usablePools } from "./pools.ts";
 import { hostPortsOf } from "./ports.ts";
 import { planRelease, planStatus, responsibilityFor, type ServiceChange } from "./status.ts";
 
@@ -134,4 +140,24 @@ export const loadBalancerController: ControllerDescriptor = {
 function serviceOf({ metadata: { namespace, labels } }: EndpointSlice): string[] {
   const name = labels?.[serviceNameLabel];
   return name === undefined ? [] : [`${namespace}/${name}`];
+}
+
+/** Computes an AddressPool's Ready condition, and the Event to record if the pool is unusable. Pure. */
+function planPoolStatus(
+  pool: AddressPool,
+  { problem }: PoolReport,
+  nowMs: number,
+): { readonly next: AddressPool; readonly event?: EventReport } | undefined {
+  const at = formatTime(nowMs);
+  const condition = {
+    type: "Ready",
+    ...(problem
+      ? ({ status: "False", ...problem } as const)
+      : ({ status: "True", reason: "InUse", message: "the pool's addresses are available to Services" } as const)),
+    lastTransitionTime: at,
+  };
+  const conditions = setCondition(pool.status?.conditions, condition, at);
+  if (semanticallyEqual(conditions, pool.status?.conditions, "conditions")) return undefined;
+  const next = { ...pool, status: { conditions } };
+  return problem ? { next, event: { type: "Warning", ...problem } } : { next };
 }

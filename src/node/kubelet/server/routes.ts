@@ -24,7 +24,6 @@ import { portForwardSession } from "./port-forward.ts";
 import { remoteCommandOf, remoteCommandSession } from "./remote-command-session.ts";
 import { RequestError } from "./request-error.ts";
 import { runCommand } from "./run-command.ts";
-import { runningPods } from "./running-pods.ts";
 import { acceptSession, type Session, type SessionOptions, type Transport, transportOf } from "./session.ts";
 
 export interface KubeletApi {
@@ -227,3 +226,20 @@ const notFound = (): Response => textResponse(404, "404 page not found");
 
 const textResponse = (status: number, message: string): Response =>
   new Response(`${message}\n`, { status, headers: { "Content-Type": "text/plain; charset=utf-8" } });
+
+/** `/runningpods/`: the pods that are running according to the runtime, regardless of the API. */
+async function runningPods(runtime: Runtime): Promise<object> {
+  const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
+  const running = Map.groupBy(
+    containers.filter(({ state }) => state === "running"),
+    ({ sandboxId }) => sandboxId,
+  );
+  const items = sandboxes
+    .filter(({ id }) => running.has(id))
+    .map(({ id, podName, podNamespace, podUid }) => ({
+      metadata: { name: podName, namespace: podNamespace, uid: podUid },
+      spec: { containers: running.get(id)!.map(({ name, image }) => ({ name, image, resources: {} })) },
+      status: {},
+    }));
+  return { kind: "PodList", apiVersion: "v1", metadata: {}, items };
+}

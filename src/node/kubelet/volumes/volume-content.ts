@@ -7,6 +7,7 @@
  * @see k8s.io/kubernetes/pkg/volume/projected
  */
 import type {
+  ClusterTrustBundleProjection,
   ConfigMap,
   DownwardAPIVolumeFile,
   KeyToPath,
@@ -15,12 +16,13 @@ import type {
   ServiceAccountTokenProjection,
   Volume,
 } from "#api/types/core.v1.ts";
+import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "../containers/downward-api.ts";
 import { decodeBase64, type References } from "../containers/environment.ts";
 import type { VolumeFile, VolumeOwner } from "../host.ts";
 import { containersOf, specOf } from "../pod/pod-spec.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
-import { trustAnchors } from "./trust-anchors.ts";
 
 export interface VolumeContentInput {
   readonly pod: Pod;
@@ -211,3 +213,23 @@ const lastWins = (files: readonly VolumeFile[]): readonly VolumeFile[] => [
 ];
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+/** Returns the deduplicated trust anchors as PEM. Throws if no bundle matches and the projection is not optional. */
+function trustAnchors(projection: ClusterTrustBundleProjection, all: Iterable<ClusterTrustBundle>): string {
+  const { name, signerName, labelSelector, optional } = projection;
+  const selector = selectorFromLabelSelector(labelSelector);
+  const bundles = [...all].filter(({ metadata, spec }) =>
+    name === undefined
+      ? spec.signerName === signerName && selectorMatches(selector, metadata.labels)
+      : metadata.name === name,
+  );
+  if (bundles.length === 0 && !optional) {
+    throw new Error(
+      name === undefined
+        ? "combination of signerName and labelSelector matched zero ClusterTrustBundles"
+        : `clustertrustbundle ${JSON.stringify(name)} not found`,
+    );
+  }
+  const anchors = bundles.flatMap(({ spec }) => readPem(spec.trustBundle).map(({ bytes }) => certificatePem(bytes)));
+  return [...new Set(anchors)].toSorted().join("");
+}
