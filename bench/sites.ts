@@ -123,7 +123,7 @@ async function tunnels(): Promise<Figures> {
   for (let number = 1; number <= tunnelCount; number++) {
     const node = {
       name: `w${number}`,
-      wants: "worker",
+      requestedRole: "worker",
       address: "192.168.1.1",
       apiPort: 6443,
       zone: "",

@@ -40,7 +40,8 @@ export function volumePathOf(nodes: readonly Cluster[], claim: string): Promise<
     const listed: Record<string, string>[] = JSON.parse(await agentOf(nodes[0]!)(["volume", "list", "-o", "json"]));
     const volume = listed.find((each) => each["claim"] === `default/${claim}` && each["state"] === "Present");
     return (
-      volume && join(nodes[Number(volume["node"]!.slice(1)) - 1]!.dataDirectory, "kubelet/volumes", volume["folder"]!)
+      volume &&
+      join(nodes[Number(volume["node"]!.slice(1)) - 1]!.dataDirectory, "kubelet/volumes", volume["directory"]!)
     );
   };
   return eventually(`the volume of ${claim} exists`, find, 120_000, 200);

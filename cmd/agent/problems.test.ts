@@ -91,7 +91,7 @@ const imageOn = (reports: readonly object[], { loadedAt = old, sizeBytes = 1000 
 });
 const holding = { held: ["0123456789ab"] };
 const localVolume = {
-  metadata: { name: "pvc-1", annotations: { "local.kubun.dev/used": old } },
+  metadata: { name: "pvc-1", annotations: { "local.kubun.dev/first-used-at": old } },
   spec: {
     csi: { driver: localVolumeDriver, volumeHandle: "pvc-1" },
     claimRef: { namespace: "shop", name: "data" },
@@ -113,9 +113,9 @@ const writerOnSilentNode = (annotations: object, csi: object = {}) => ({
 });
 const fence = { "kubun.dev/fence-after": "10s" };
 /** The node n1 is ready and has these volume directories. */
-const disks = (folders: object[], more: object = {}) => ({
+const disks = (directories: object[], more: object = {}) => ({
   nodes: [node(condition("Ready", "True"))],
-  localVolumeInventories: [{ metadata: { name: "n1" }, spec: { folders } }],
+  localVolumeInventories: [{ metadata: { name: "n1" }, spec: { directories } }],
   persistentVolumes: [],
   volumeMoves: [],
   volumeSnapshotContents: [],
@@ -124,11 +124,11 @@ const disks = (folders: object[], more: object = {}) => ({
 const volumeMove = (phase: string) => ({
   metadata: { name: "pvc-1" },
   spec: { volumeName: "pvc-1", from: "n1" },
-  status: { phase, to: "n2", volumes: [{ name: "pvc-1", fromFolder: "pvc-1", toFolder: "pvc-1.2" }] },
+  status: { phase, to: "n2", volumes: [{ name: "pvc-1", sourceDirectory: "pvc-1", targetDirectory: "pvc-1.2" }] },
 });
 
 const target = { location: "nodes", secretName: "password" };
-const copy = { place: "node:n2", snapshotId: "1f0c" };
+const copy = { location: "node:n2", snapshotId: "1f0c" };
 const backup = (status: object, spec: object = {}, secondsAgo = 600) => ({
   metadata: { name: `b-${secondsAgo}` },
   spec: { target, ...spec },
@@ -162,7 +162,9 @@ const unsaved = (spec: object) => ({
 
 const find = (state: object): readonly Problem[] => problemCatalog.find(state as ClusterState, { nowMs });
 
-const awaited = (as: string) => ({ nodes: [{ metadata: { name: "n1", annotations: { "kubun.dev/awaited": as } } }] });
+const awaited = (as: string) => ({
+  nodes: [{ metadata: { name: "n1", annotations: { "kubun.dev/awaiting-reconnect": as } } }],
+});
 
 /** Returns ready nodes that renewed their Leases this many seconds ago, by their own clocks. */
 const renewedAgo = (...seconds: readonly number[]) => ({
@@ -203,7 +205,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   CheckIncomplete: { unread: [{ source: "secrets", cause: "forbidden" }] },
   ClockSkew: renewedAgo(5, -3_600),
   StoreWithoutLeader: { members: [voter("a"), voter("b"), voter("c")] },
-  ServerCutOff: {
+  ServerPartitioned: {
     members: [voter("a"), voter("b"), voter("c")],
     localNode: { name: "a", components: [], readyServers: ["b"] },
   },
@@ -213,7 +215,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   MemberLostWrites: { members: [leader, voter("b", { lostEntries: 3 })] },
   ServersUnreachable: { localNode: { name: "n1", components: [], disconnection: "no answer" } },
   ScheduledSnapshotFailed: snapshots("ScheduledSnapshotFailed"),
-  ScheduledSnapshotLate: snapshots("ScheduledSnapshotLate"),
+  ScheduledSnapshotOverdue: snapshots("ScheduledSnapshotOverdue"),
   ScheduledSnapshotMissing: snapshots("ScheduledSnapshotMissing"),
   OldSnapshotsNotDeleted: snapshots("OldSnapshotsNotDeleted"),
   ImagesRestoring: {
@@ -223,10 +225,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   },
   ImageNotCopied: imageOn([holding, {}]),
   ImageUnavailable: imageOn([{}]),
-  NodeNotReturned: awaited("worker"),
-  NodeMustJoin: awaited("server"),
+  NodeNotReconnected: awaited("worker"),
+  NodeMustRejoin: awaited("server"),
   NodeInOldCluster: awaited("taken"),
-  NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
+  NodeNotReporting: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
   NodeOffline: {
     nodes: [
       { ...node(condition("Ready", "Unknown")), metadata: { name: "shop", labels: { "kubun.dev/keep-pods": "true" } } },
@@ -244,10 +246,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   NodePidPressure: { nodes: [node(condition("Ready", "True"), condition("PIDPressure", "True"))] },
   NodePoolHalted: { nodePools: [pool(condition("Halted", "True"), condition("DeletionBlocked", "False"))] },
   MachineNotDeleted: { nodePools: [pool(condition("Ready", "True"), condition("DeletionBlocked", "True"))] },
-  CertificateEnds: certificates("CertificateEnds"),
+  CertificateExpiring: certificates("CertificateExpiring"),
   CertificateRenewalFailed: certificates("CertificateRenewalFailed"),
   CertificateNotYetValid: certificates("CertificateNotYetValid"),
-  AuthorityEnds: certificates("AuthorityEnds"),
+  CaExpiring: certificates("CaExpiring"),
   WebhookUnavailable: webhookAt([]),
   BackupPasswordMissing: {
     ...backupsOf({ ...backup(verified), metadata: { name: "b", creationTimestamp: old } }),
@@ -272,7 +274,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   BackupFailed: backupsOf(backup({ phase: "Failed", errors: ["full"] }), backup(verified, {}, 900)),
   BackupIncomplete: backupsOf(backup({ phase: "PartiallyFailed", errors: ["a node is down"], ...verified })),
   BackupRepositorySubstituted: backupsOf(backup({ phase: "Failed", substitution: "another key" })),
-  BackupLate: schedule({ lateTime: ago(1) }),
+  BackupOverdue: schedule({ overdueTime: ago(1) }),
   BackupNotVerified: backupsOf(backup({})),
   BackupVerificationFailed: backupsOf(
     backup({ verification: { time: ago(1), error: "damaged" } }),
@@ -283,7 +285,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   BackupDatedInFuture: backupsOf(backup(verified, {}, -3_600)),
   VolumeNotInBackup: unsaved({ nfs: { server: "nas", path: "/" } }),
   BlockVolumeNotInBackup: unsaved({ local: { path: "/dev/sdb" }, volumeMode: "Block" }),
-  RestoreLeftOut: {
+  RestoreSkippedData: {
     ...backupsOf(),
     restores: [
       {
@@ -391,7 +393,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     services: [service({ selector: { app: "web" } })],
     pods: [pod("a", { state: { running: {} } }, { ready: true, spec: { hostNetwork: true } })],
     nodes: ["n1", "n2"].map((name) => ({
-      metadata: { name, annotations: { "kubun.dev/server-paths": '[{"seenAs":"203.0.113.9"}]' } },
+      metadata: { name, annotations: { "kubun.dev/server-paths": '[{"observedAddress":"203.0.113.9"}]' } },
       status: { conditions: [condition("Ready", "True")], addresses: [{ type: "InternalIP", address: "192.168.1.1" }] },
     })),
   },
@@ -414,12 +416,12 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   },
   IngressServiceMissing: { ingresses: [ingress()], services: [] },
   IngressPortMissing: { ingresses: [ingress()], services: [service({ ports: [{ port: 8080 }] })] },
-  IngressHostTaken: reported("HostConflict"),
+  IngressHostConflict: reported("HostConflict"),
   IngressClassUnserved: reported("ClassUnserved"),
   IngressClassMissing: reported("ClassMissing"),
   RouteAnnotationRefused: reported("AnnotationRefused"),
-  RouteDataUnusable: reported("DataUnusable"),
-  RoutePortTaken: reported("PortTaken"),
+  RouteReferenceInvalid: reported("DataUnusable"),
+  RoutePortConflict: reported("PortTaken"),
   RouteIncomplete: reported("PathConflict"),
   IngressSecretMissing: { ingresses: [ingress({}, [{ secretName: "tls" }])], secrets: [] },
   IngressCertificateFailed: {
@@ -435,7 +437,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
 describe("each example has exactly its problem, with a value for each placeholder", () => {
   test.each(Object.entries(examples))("%s", (code, state) => {
     // Some problems occur only together with an unreachable node.
-    const problems = find(state).filter((each) => code === "NodeSilent" || each.code !== "NodeSilent");
+    const problems = find(state).filter((each) => code === "NodeNotReporting" || each.code !== "NodeNotReporting");
     expect(problems.map((each): string => each.code)).toEqual([code]);
     expect(Object.values(problemCatalog.explain(problems[0]!)).join()).not.toContain("{");
   });
@@ -485,15 +487,15 @@ describe("a pod on an unreachable node", () => {
 
   test("needs no release if its fence protects the volume, or if the volume is shared", () => {
     const shared = [claim("Bound", { accessModes: ["ReadWriteMany"], volumeName: "pv" })];
-    expect(codes(writerOnSilentNode(fence))).toEqual(["NodeSilent"]);
-    expect(codes({ ...state, persistentVolumeClaims: shared })).toEqual(["NodeSilent"]);
+    expect(codes(writerOnSilentNode(fence))).toEqual(["NodeNotReporting"]);
+    expect(codes({ ...state, persistentVolumeClaims: shared })).toEqual(["NodeNotReporting"]);
   });
 
   test("is one problem with its waiting successor, listed under the node", () => {
     const spec = { ...state.pods[0]!.spec, nodeName: undefined };
     const successor = pod("b", {}, { phase: "Pending", spec });
     expect(problemCatalog.groupByCause(find({ ...state, pods: [...state.pods, successor] }))).toMatchObject([
-      { code: "NodeSilent", consequences: [{ code: "WorkloadWaitsForNode", object: { name: "web" } }] },
+      { code: "NodeNotReporting", consequences: [{ code: "WorkloadWaitsForNode", object: { name: "web" } }] },
     ]);
   });
 });
@@ -520,7 +522,7 @@ describe("causes", () => {
       }),
     );
     expect(roots.map(({ code, consequences }) => [code, consequences?.map((each) => each.code).toSorted()])).toEqual([
-      ["NodeSilent", ["MemberDown", "NodeDiskPressure", "PodUnschedulable", "VolumeNodeLost"]],
+      ["NodeNotReporting", ["MemberDown", "NodeDiskPressure", "PodUnschedulable", "VolumeNodeLost"]],
       ["MemberLostWrites", undefined],
     ]);
   });
@@ -756,7 +758,7 @@ test("each list is read from a path that the API serves", () => {
 });
 
 function reported(reason: string): ClusterState {
-  const problems = [{ reason, message: "what the controller says", subject: "x", since: old }];
+  const problems = [{ reason, message: "what the controller says", subject: "x", startTime: old }];
   return { routeReports: [{ ...meta("ingress-web"), spec: { kind: "Ingress", name: "web", problems } }] };
 }
 

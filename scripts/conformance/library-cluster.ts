@@ -13,7 +13,7 @@ export async function startLibraryCluster({
   bringLoopbackUp();
   const cluster = await startCluster({
     nodes,
-    otherImages: imitation,
+    defaultImage: imitation,
     images: { "webserver:404": "missing", "foo:non-existent": "missing" },
   });
   const kubeconfig = join(results, "kubeconfig");

@@ -115,8 +115,8 @@ function describeNginxAnnotations(): string {
     return `## ${title}\n\n${items.join("\n")}`;
   };
   return paragraphs([
-    section("Supported, and fail closed", ({ outcome, protects }) => outcome === "honoured" && Boolean(protects)),
-    section("Supported", ({ outcome, protects }) => outcome === "honoured" && !protects),
+    section("Supported, and fail closed", ({ outcome, protects }) => outcome === "honored" && Boolean(protects)),
+    section("Supported", ({ outcome, protects }) => outcome === "honored" && !protects),
     section("Rejected", ({ outcome }) => outcome === "refused"),
     section("Ignored", ({ outcome }) => outcome === "ignored"),
   ]);

@@ -118,13 +118,13 @@ function thisMachine(): Pick<NodeFileCluster, "machineId"> {
  * Rejects a server that advertises one of this machine's addresses. With Vagrant and VirtualBox, every machine's first
  * interface has the same address.
  */
-function checkServerAddresses(config: NodeConfig, { servers, seenAs }: JoinAnswer): void {
+function checkServerAddresses(config: NodeConfig, { servers, observedAddress }: JoinAnswer): void {
   const own = addressesOfMachine();
   const { address: peer } = config.join!.peer;
   // Several nodes can run on one machine.
   if (!isIp(peer) || isLoopbackIp(peer) || own.includes(peer)) return;
   // Behind NAT, another site may well use the same addresses.
-  if (seenAs !== undefined && !own.includes(seenAs)) return;
+  if (observedAddress !== undefined && !own.includes(observedAddress)) return;
   const twin = servers.find(({ name, address }) => name !== config.nodeName && own.includes(address));
   if (twin === undefined) return;
   throw new ConfigError(
@@ -151,20 +151,20 @@ function checkRanges(config: NodeConfig): void {
 
 async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joining): Promise<JoinAnswer> {
   const { peer, token = "" } = given.join!;
-  const dialled = (await lookup(peer.address).catch(() => undefined))?.address;
-  const config = withAddressTowardsPeer(given, dialled);
+  const dialedAddress = (await lookup(peer.address).catch(() => undefined))?.address;
+  const config = withAddressTowardsPeer(given, dialedAddress);
   const folder = openPkiDirectory(paths.pki);
   const keys = joiningKeys(folder);
   const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
     const address = nodeAddress(config, families);
     return {
       name: config.nodeName,
-      wants: config.isRemote ? "worker" : config.role,
+      requestedRole: config.isRemote ? "worker" : config.role,
       address,
       apiPort: config.apiPort,
       zone: config.labels["topology.kubernetes.io/zone"] ?? "",
       peerAddress: joinHostPort(address, config.peerPort),
-      dialled,
+      dialedAddress,
       podNetwork: requiredPodNetwork(config),
     };
   };
@@ -187,7 +187,7 @@ function checkStore(config: NodeConfig, memberId: number): void {
 }
 
 export function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
-  const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogs, driverDir } = config;
+  const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogsDir, driverDir } = config;
   const dataplane = usesDataplane(config);
   const server = localServer(config);
   const datastore = config.datastore && { datastore: config.datastore.endpoints };
@@ -202,9 +202,9 @@ export function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
     httpsPort: config.httpsPort === 443 ? undefined : config.httpsPort,
     dataplane,
     server,
-    podLogs,
+    podLogsDir,
     driverDir,
-    startedAs: config.dataDirectory,
+    lastDataDir: config.dataDirectory,
     shutdownMs: totalShutdownMs(config.kubelet.shutdownPeriods),
     cluster,
     ...datastore,

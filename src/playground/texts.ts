@@ -1,6 +1,6 @@
 /** The page's texts in each language. Lesson texts are in `lessons/pages`. */
 import type { Language } from "#dashboard/model/index.ts";
-import type { Message, Party } from "#lab/library/public.ts";
+import type { Message, Participant } from "#lab/library/public.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
 /** Describes a message, given the names of its sender, receiver and object. */
@@ -43,10 +43,10 @@ const english = {
   controlPlane: "control plane",
   roles: { leader: "leader", follower: "follower", candidate: "candidate" },
   term: (term: number) => `term ${term}`,
-  states: { ready: "Ready", cordoned: "Cordoned", notReady: "NotReady", off: "Off", cutOff: "Cut off" },
+  states: { ready: "Ready", cordoned: "Cordoned", notReady: "NotReady", off: "Off", partition: "Cut off" },
   switchOff: (node: string) => `Switch off ${node}`,
   switchOn: (node: string) => `Switch on ${node}`,
-  cutOff: (node: string) => `Cut ${node} off from the network`,
+  partition: (node: string) => `Cut ${node} off from the network`,
   deletePod: "Delete",
   noPods: "No pods",
   waitingPods: "Waiting for a node",
@@ -76,7 +76,7 @@ const english = {
     kubelet: "Kubelet",
     proxy: "Proxy",
     runtime: "Container",
-  } satisfies Record<Party["component"], string>,
+  } satisfies Record<Participant["component"], string>,
   sentences: {
     create: (from, _, object) => `${from}: please create a new ${object}.`,
     change: (from, _, object) => `${from}: please record this ${object}.`,
@@ -131,10 +131,10 @@ const korean: Texts = {
   controlPlane: "컨트롤 플레인",
   roles: { leader: "리더", follower: "팔로워", candidate: "후보" },
   term: (term) => `임기 ${term}`,
-  states: { ready: "준비됨", cordoned: "스케줄 중지", notReady: "준비 안 됨", off: "꺼짐", cutOff: "연결 끊김" },
+  states: { ready: "준비됨", cordoned: "스케줄 중지", notReady: "준비 안 됨", off: "꺼짐", partition: "연결 끊김" },
   switchOff: (node) => `${node} 끄기`,
   switchOn: (node) => `${node} 켜기`,
-  cutOff: (node) => `${node}의 네트워크 끊기`,
+  partition: (node) => `${node}의 네트워크 끊기`,
   deletePod: "삭제",
   noPods: "파드 없음",
   waitingPods: "노드를 기다리는 중",
@@ -206,7 +206,7 @@ const sentenceNames = lookupTable<string>({
 /** Describes a message in one sentence. */
 export function sentenceOf({ from, to, verb, resource, name }: Message, { parties, sentences }: Texts): string {
   const [plural = "", subresource = ""] = resource.split("/");
-  const nameOf = ({ component, node, username }: Party) => {
+  const nameOf = ({ component, node, username }: Participant) => {
     const controller = /:([\w-]+-controller)$/.exec(username ?? "")?.[1];
     return (
       controller ?? (["kubelet", "proxy"].includes(component) ? `${parties[component]} (${node})` : parties[component])

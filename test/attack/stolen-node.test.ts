@@ -445,7 +445,7 @@ const rights: readonly Attack[] = [
   [
     "gets a vote",
     "kubelet",
-    patch("/kubun/v1/members/n1", { wants: "voter" }),
+    patch("/kubun/v1/members/n1", { requestedRole: "voter" }),
     denied("patch", "/kubun/v1/members/n1"),
   ],
   [

@@ -37,7 +37,7 @@ class Site {
   static withLost(unready: number, total: number, spec: Partial<NodePoolSpec> = {}, others: Node[] = []): Site {
     const names = namesOf("m", total);
     const nodes = names.map((name, at) => (at < unready ? lost(name) : node(name)));
-    const scaleDown = { idleSeconds: 1e6, cooldownSeconds: 0, belowPercent: 70 };
+    const scaleDown = { idleSeconds: 1e6, cooldownSeconds: 0, utilizationThresholdPercent: 70 };
     const machines = names.map((name) => machine(name));
     return new Site(pool("a", { maxNodes: 30, scaleDown, ...spec }, machines), { nodes: [...nodes, ...others] });
   }

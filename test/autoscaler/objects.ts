@@ -17,7 +17,7 @@ export function pool(name: string, spec: Partial<NodePoolSpec> = {}, machines: r
       capacity: { cpu: 4, memory: "16Gi" },
       price: 1,
       startTimeoutSeconds: 600,
-      scaleDown: { idleSeconds: 300, cooldownSeconds: 300, belowPercent: 70 },
+      scaleDown: { idleSeconds: 300, cooldownSeconds: 300, utilizationThresholdPercent: 70 },
       provider: { command: { name: "cloud" } },
       ...spec,
     },
@@ -28,7 +28,7 @@ export function pool(name: string, spec: Partial<NodePoolSpec> = {}, machines: r
 export const machine = (name: string, state: Machine["state"] = "Running", ageSeconds = 0): Machine => ({
   name,
   state,
-  since: formatTime(startMs - ageSeconds * 1000),
+  lastTransitionTime: formatTime(startMs - ageSeconds * 1000),
 });
 
 export const node = (name: string, cpu: string | number = 4): Node => ({

@@ -66,7 +66,7 @@ describe("scale-up", () => {
 
   test("says why no pool helps", () => {
     const plan = planScaling(factsOf({ pools: [pool("small"), pool("full", { maxNodes: 0 })], pods: pods(1, "5") }));
-    expect([plan.changes, plan.unhelped.length, plan.obstacles]).toEqual([
+    expect([plan.changes, plan.unhelped.length, plan.blockers]).toEqual([
       [],
       1,
       ["small: the pod would not fit", "full: it has reached maxNodes (0)"],
@@ -161,7 +161,7 @@ describe("scale-down", () => {
 
   test("takes back only its own cordon", () => {
     const draining = nodeFor(pool("a"), machine("m", "Draining"), node("m"));
-    expect(draining.spec).toMatchObject({ unschedulable: true, taints: [{ key: "kubun.dev/unneeded" }] });
+    expect(draining.spec).toMatchObject({ unschedulable: true, taints: [{ key: "kubun.dev/scale-down-candidate" }] });
     expect(nodeFor(pool("a"), machine("m"), draining).spec).toEqual({ taints: [] });
     expect(nodeFor(pool("a"), machine("m"), cordoned).spec?.unschedulable).toBe(true);
   });

@@ -79,7 +79,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
     "that has lost the end of its log after a %s reports that until it is accepted",
     async (how) => {
       // In each case only one file can reveal the loss: the history after a crash, and store.json after a clean stop.
-      await using cluster = new Cluster([...simulated, ...(how === "stop" ? ["--history-age", "0"] : [])]);
+      await using cluster = new Cluster([...simulated, ...(how === "stop" ? ["--history-retention", "0"] : [])]);
       await cluster.start();
       for (const name of ["before", "after"]) await create(cluster, name);
       if (how === "crash") expect(await cluster.cli(["history", "list", "configmap/after"])).toMatchObject({ code: 0 });
@@ -125,7 +125,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
         expect(await cluster.must(["get", "secret", "s", "-o", "jsonpath={.data.k}"])).toBe(btoa("v"));
       }
       await eventually("the status warns", async () =>
-        (await problemsOf(cluster)).some(({ code }) => code === "AccessRestored"),
+        (await problemsOf(cluster)).some(({ code }) => code === "RevokedAccessRestored"),
       );
       await on(cluster, "rotate-credentials", "--dismiss");
       await untilHealthy(cluster);
@@ -144,7 +144,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
       };
       const directory = join(cluster.dataDirectory, "backups");
       const snapshots = () => readdirSync(directory).filter((name) => name.endsWith(".db"));
-      await restartWith("--snapshot-schedule", "@every 2s", "--snapshot-keep", "1");
+      await restartWith("--snapshot-schedule", "@every 2s", "--snapshot-retention", "1");
       await eventually("a snapshot", async () =>
         /Last good +kubun-/.test((await on(cluster, "snapshot", "list")).stdout),
       );

@@ -62,7 +62,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
   test("a route with a password is closed until its Secret exists, and again when that is gone", async () => {
     await create("admin", `--annotation=${nginxPrefix}auth-type=basic`, `--annotation=${nginxPrefix}auth-secret=users`);
     await answers("admin.test", 503);
-    expect(JSON.stringify(await problemWith("RouteDataUnusable"))).toContain("default/users");
+    expect(JSON.stringify(await problemWith("RouteReferenceInvalid"))).toContain("default/users");
     await cluster.must(["create", "secret", "generic", "users", "--from-literal=auth=ada:{PLAIN}pass"]);
     await answers("admin.test", 401);
     await answers("admin.test", 200, basic("ada:pass"));
@@ -85,7 +85,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
     const { detail = "" } = await problemWith("ServiceWithoutAddress");
     await answers("none.test", 404);
     await cluster.must(/"kubectl (.*)"/.exec(detail)![1]!.split(" "));
-    await problemWith("RoutePortTaken");
+    await problemWith("RoutePortConflict");
     await cluster.must(["delete", "service", "taker"]);
     await isWell();
   });
@@ -113,7 +113,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
     );
     await create("asks", `--annotation=${nginxPrefix}auth-url=http://localhost:1/`);
     await answers("asks.test", 503);
-    expect(await problemWith("RouteServiceFails")).toMatchObject({ severity: "warning" });
+    expect(await problemWith("RouteDependencyUnavailable")).toMatchObject({ severity: "warning" });
     await cluster.must(["delete", "ingress", "text", "zlate", "asks"]);
     await isWell();
   });
@@ -249,7 +249,9 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
       writeFileSync(join(release, "SHA256SUMS"), `${await sha256OfFile(join(release, name))}  ${name}\n`);
       const { pid } = proxies()[0]!;
       const outcomes = await underLoad(async () => {
-        expect(await cluster.cli(["upgrade", "--yes", release, "--settle", "500ms"])).toMatchObject({ code: 0 });
+        expect(await cluster.cli(["upgrade", "--yes", release, "--min-healthy-time", "500ms"])).toMatchObject({
+          code: 0,
+        });
         await isReplaced(pid);
       });
       expect(outcomes).toEqual(noFailure);

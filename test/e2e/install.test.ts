@@ -79,7 +79,9 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
       copyFileSync(agentPath, next);
       appendFileSync(next, "next");
       await eventually("the node is ready", () => agent("upgrade", next, "--dry-run"), 120_000, 250);
-      expect(await agent("upgrade", next, "--yes", "--settle=0s", "--timeout=4m")).toContain("The upgrade is complete");
+      expect(await agent("upgrade", next, "--yes", "--min-healthy-time=0s", "--timeout=4m")).toContain(
+        "The upgrade is complete",
+      );
       await machine.must("cmp", next, "/usr/local/bin/agent");
       expect(await mainPid()).toBe(pid);
       expect(await sleepers()).toEqual(before);

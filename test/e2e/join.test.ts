@@ -399,7 +399,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
 });
 
 describe.skipIf(cannotRun(skipReason))("a cluster that has lost its spare server", () => {
-  const flags = ["--voters-max", "1", "--replace-after", "5s"];
+  const flags = ["--max-voters", "1", "--replace-voter-after", "5s"];
   const nodes = [1, 2, 3, 4].map((n) => node(n, flags));
   const [first, spare, worker, successor] = nodes as [Cluster, Cluster, Cluster, Cluster];
 

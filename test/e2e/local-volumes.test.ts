@@ -59,7 +59,7 @@ interface Listed {
   readonly claim?: string;
   readonly volume?: string;
   readonly node: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly state: string;
 }
 
@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
       90_000,
       300,
     );
-  const pathOf = ({ node, folder }: Listed) => join(nodes[node]!.dataDirectory, "kubelet/volumes", folder);
+  const pathOf = ({ node, directory }: Listed) => join(nodes[node]!.dataDirectory, "kubelet/volumes", directory);
   const foldersOn = (node: string) => readdirSync(join(nodes[node]!.dataDirectory, "kubelet/volumes"));
   const journalOf = (volume: Listed) =>
     readFileSync(join(pathOf(volume), "journal"), "utf8")
@@ -173,21 +173,23 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect(readdirSync(pathOf(empty))).toEqual(["journal"]);
 
     renameSync(aside, pathOf(old));
-    const place = `m2/${old.folder}`;
-    expect(await problem("VolumeUnknown")).toMatchObject({ parameters: { folder: place, claim: "default/data-db-0" } });
-    expect(await server.cli(["volume", "restore", "data-db-0", "--folder", place])).toMatchObject({
+    const place = `m2/${old.directory}`;
+    expect(await problem("VolumeUnknown")).toMatchObject({
+      parameters: { directory: place, claim: "default/data-db-0" },
+    });
+    expect(await server.cli(["volume", "restore", "data-db-0", "--directory", place])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("--yes"),
     });
-    expect(await agent("volume", "restore", "data-db-0", "--folder", place, "--yes")).toContain(
-      `kept in m2/${empty.folder}`,
+    expect(await agent("volume", "restore", "data-db-0", "--directory", place, "--yes")).toContain(
+      `kept in m2/${empty.directory}`,
     );
     expect(readdirSync(pathOf(await writesOn("m2")))).toContain("mark");
 
     expect((await server.cli(["volume", "delete", place, "--yes"])).stderr).toContain("belongs to the volume");
-    expect((await server.cli(["volume", "delete", `m2/${empty.folder}`])).code).toBe(1);
-    await agent("volume", "delete", `m2/${empty.folder}`, "--yes");
-    expect(foldersOn("m2").toSorted()).toEqual([`.${old.folder}.label`, old.folder]);
+    expect((await server.cli(["volume", "delete", `m2/${empty.directory}`])).code).toBe(1);
+    await agent("volume", "delete", `m2/${empty.directory}`, "--yes");
+    expect(foldersOn("m2").toSorted()).toEqual([`.${old.directory}.label`, old.directory]);
   });
 
   test("move with every write that their pod has made", async () => {
@@ -198,10 +200,10 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
   });
 
   test("cannot be fetched by another worker", async () => {
-    const { folder } = await volumeIn("Present");
+    const { directory } = await volumeIn("Present");
     const pki = (name: string) => Bun.file(join(nodes["m2"]!.dataDirectory, "pki", name));
     const tls = { cert: pki("kubelet.crt"), key: pki("kubelet.key"), rejectUnauthorized: false };
-    const url = `https://${segment.machines[2]!.address}:10250/localVolumes/${folder}`;
+    const url = `https://${segment.machines[2]!.address}:10250/localVolumes/${directory}`;
     const answers = [
       await fetch(`${url}/content`, { method: "POST", body: "x", tls }),
       await fetch(`${url}/reader?node=m2`, { method: "PUT", tls }),
@@ -300,10 +302,10 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     await writesOn("m1");
 
     await worker.join(segment.machines[0]!.address, (await agent("token", "create", "--role", "worker")).trim());
-    expect(await problem("VolumeUnknown")).toMatchObject({ parameters: { folder: `m2/${old.folder}` } });
+    expect(await problem("VolumeUnknown")).toMatchObject({ parameters: { directory: `m2/${old.directory}` } });
     expect(journalOf(old)).toEqual(journal);
-    await agent("volume", "restore", "found", "--folder", `m2/${old.folder}`);
+    await agent("volume", "restore", "found", "--directory", `m2/${old.directory}`);
     await server.must(["wait", "--for=jsonpath={.status.phase}=Bound", "pvc/found"]);
-    expect(await volumeIn("Present", "found")).toMatchObject({ node: "m2", folder: old.folder });
+    expect(await volumeIn("Present", "found")).toMatchObject({ node: "m2", directory: old.directory });
   });
 });

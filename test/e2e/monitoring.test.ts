@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
   const scrape = async (path: string) => parseMetrics(`${(await cluster.must(["get", "--raw", path])).trim()}\n`);
 
   beforeAll(async () => {
-    cluster = new Cluster(["--pod-logs", join(logs, "pods"), "--node-name", "n1"]);
+    cluster = new Cluster(["--pod-logs-dir", join(logs, "pods"), "--node-name", "n1"]);
     await cluster.start();
     await importBusybox(cluster);
   });

@@ -50,7 +50,7 @@ async function roles(of: Cluster): Promise<Record<string, string>> {
 }
 
 /** No volume owns the directory of `volumeFile`, and every disaster ends with the advice to rotate the credentials. */
-const unrelatedCodes = ["VolumeUnknown", "AccessRestored", "RemovedServerHasKeys"];
+const unrelatedCodes = ["VolumeUnknown", "RevokedAccessRestored", "RemovedServerHasKeys"];
 
 /** Waits until `agent status` reports exactly these node problems. */
 async function expectProblems(of: Cluster, ...expected: readonly string[]): Promise<void> {
@@ -107,7 +107,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
       /n1 +is locked out.*\nn2 +reconnects automatically\nn3 +reconnects automatically\n\nA worker that was removed after/,
     );
     await restored.start();
-    await expectProblems(restored, "n3 NodeNotReturned");
+    await expectProblems(restored, "n3 NodeNotReconnected");
     await runOn(restored, "n2", "first");
     expect(await containerOf(restored, "database")).toBe(container);
     expect(await restored.must(["get", "--raw", "/api/v1/nodes/n2/proxy/pods"])).not.toContain('"later"');
@@ -143,7 +143,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
       /n2 +was a server, and must join again\n.*\nn4 +reconnects automatically[^]*agent join SERVER --token/,
     );
     await survivor.start();
-    await expectProblems(survivor, "n2 NodeMustJoin", "n3 NodeMustJoin");
+    await expectProblems(survivor, "n2 NodeMustRejoin", "n3 NodeMustRejoin");
     expect(await containerOf(survivor, "database")).toBe(container);
 
     await second.join("127.0.0.1", secret);
@@ -185,7 +185,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
       120_000,
       1_000,
     );
-    await expectProblems(second, "n1 NodeSilent", "n4 NodeSilent");
+    await expectProblems(second, "n1 NodeNotReporting", "n4 NodeNotReporting");
     expect(await containerOf(second, "database")).toBe(container);
 
     await leader.start();
@@ -236,8 +236,9 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     });
     await expectProblems(restored);
     const advice = async () =>
-      (await restored.cli(["status", "-o", "json"])).stdout.match(/"code": "(AccessRestored|RemovedServerHasKeys)"/g) ??
-      [];
+      (await restored.cli(["status", "-o", "json"])).stdout.match(
+        /"code": "(RevokedAccessRestored|RemovedServerHasKeys)"/g,
+      ) ?? [];
     await eventually("the status advises a rotation", async () => new Set(await advice()).size === 2);
     await local(restored, "rotate-credentials", "--dismiss");
     await eventually("the advice is gone", async () => (await advice()).length === 0);
@@ -314,7 +315,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
       "simulated",
       "--disable",
       "proxy,dns",
-      "--voters-max",
+      "--max-voters",
       "1",
     ];
     const at = (n: number) => new Cluster(flags(n), { bind: `127.0.0.${n}` });

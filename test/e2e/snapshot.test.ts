@@ -140,7 +140,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
 
   test("is made on a schedule, and a wrong schedule is refused", async () => {
     await cluster.stop();
-    await using scheduled = new Cluster([...flags, "--snapshot-schedule", "@every 2s", "--snapshot-keep", "1"]);
+    await using scheduled = new Cluster([...flags, "--snapshot-schedule", "@every 2s", "--snapshot-retention", "1"]);
     await scheduled.start();
     const names = () => readdirSync(join(scheduled.dataDirectory, "backups")).filter((name) => name.endsWith(".db"));
     const [first] = await eventually("a backup", async () => names().length > 0 && names(), 70_000);

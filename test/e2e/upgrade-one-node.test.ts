@@ -38,9 +38,9 @@ describe.skipIf(cannotRun(skipReason))("an upgrade of the only node", () => {
   async function upgrade() {
     await eventually("the node is healthy", async () => {
       const { nodes } = (await ask(node, "GET", "/kubun/v1/upgrade")).body as UpgradeStatus;
-      return nodes.every(({ trouble }) => !trouble);
+      return nodes.every(({ unhealthyReason }) => !unhealthyReason);
     });
-    const flags = ["--yes", "--settle", "500ms", "--timeout", "5m", "--kubeconfig", node.kubeconfig];
+    const flags = ["--yes", "--min-healthy-time", "500ms", "--timeout", "5m", "--kubeconfig", node.kubeconfig];
     return run([agentPath, "upgrade", next, ...flags], { timeoutMs: 600_000 });
   }
 

@@ -57,10 +57,10 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   async function upgrade(words: readonly string[]) {
     const isHealthy = async () => {
       const status = JSON.parse(await first().must(["get", "--raw", "/kubun/v1/upgrade"])) as UpgradeStatus;
-      return status.nodes.every(({ trouble }) => !trouble);
+      return status.nodes.every(({ unhealthyReason }) => !unhealthyReason);
     };
     await eventually("all nodes are healthy", isHealthy, 120_000, 250);
-    const command = [first().program, "upgrade", "--yes", "--settle", "500ms", "--timeout", "5m", ...words];
+    const command = [first().program, "upgrade", "--yes", "--min-healthy-time", "500ms", "--timeout", "5m", ...words];
     return run(segment.machines[0]!.inside(command), {
       env: { KUBECONFIG: first().kubeconfig },
       timeoutMs,

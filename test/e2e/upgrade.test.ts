@@ -14,7 +14,7 @@ import { busyboxImage, importBusybox } from "./images.ts";
 import { ask, monitors, pauses } from "./node-facts.ts";
 
 /** A slow machine must not make a node look broken. */
-const patient = ["--settle", "500ms", "--timeout", "5m"];
+const patient = ["--min-healthy-time", "500ms", "--timeout", "5m"];
 const timeoutMs = 600_000;
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
@@ -85,7 +85,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
   const healthy = () =>
     eventually(
       "all nodes are healthy",
-      async () => (await status()).nodes.every(({ trouble }) => !trouble),
+      async () => (await status()).nodes.every(({ unhealthyReason }) => !unhealthyReason),
       120_000,
       100,
     );

@@ -104,7 +104,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     for (const { machines } of homes) await sites.join(sites.host(machines[0]!), server.address);
     const [, paused, dead] = sites.hosts as [Host, Host, Host];
     for (const host of [paused, dead])
-      expect(await sites.pathsOf(host)).toMatchObject([{ isDirect: false, canPeer: false }]);
+      expect(await sites.pathsOf(host)).toMatchObject([{ direct: false, canPeer: false }]);
     const effectsOn = async (host: Host) => ((await sites.nodeOf(host)).spec?.taints ?? []).map(({ effect }) => effect);
 
     paused.node.agent!.kill("SIGSTOP");

@@ -132,7 +132,7 @@ describe.skipIf(cannotRun(skipReason))("sites", () => {
     await sites.join(other, "10.77.45.1");
     await sites.deploy();
     await sites.expectAll();
-    expect(await sites.pathsOf(other)).toMatchObject([{ address: "10.77.45.1", reachedAt: "10.77.45.2" }]);
+    expect(await sites.pathsOf(other)).toMatchObject([{ address: "10.77.45.1", reachableAddress: "10.77.45.2" }]);
   });
 
   profile("a link with 80 ms and 2 % loss", async (sites) => {

@@ -46,9 +46,9 @@ describe("certs rotate --authority", () => {
   const signing = (waitingFor: string[]) => ({
     replacements: [{ authority: "ca", step: "sign", overlapEnds: "2030-01-01T00:00:00Z", waitingFor, without: [] }],
   });
-  const rotate = (states: object[], trouble?: string, flags = "") =>
+  const rotate = (states: object[], unhealthyReason?: string, flags = "") =>
     run(`certs rotate --authority ca${flags}`, {
-      "GET upgrade": [{ nodes: [{ name: "m2", role: "worker", trouble }] }],
+      "GET upgrade": [{ nodes: [{ name: "m2", role: "worker", unhealthyReason }] }],
       "GET nodes": states,
     });
 
@@ -110,7 +110,7 @@ describe("volumes", () => {
       status: { phase: "Running" },
     };
     const restore = (...later: object[]) =>
-      run("volume restore data --folder m1/pv --force --yes", {
+      run("volume restore data --directory m1/pv --force --yes", {
         ...cluster,
         "GET pods": [...Array.from({ length: 4 }, () => ({ items: [pod] })), ...later],
       });
@@ -121,7 +121,7 @@ describe("volumes", () => {
 });
 
 test("a repeated namespace restore follows the running one, and fails if an object was not restored", async () => {
-  const status = { phase: "Completed", objects: [{ place: "/b", snapshotId: "1" }] };
+  const status = { phase: "Completed", objects: [{ location: "/b", snapshotId: "1" }] };
   const backup = { metadata: { name: "b" }, spec: { target: { location: "/b" } }, status };
   const restore = { metadata: { name: "r" }, spec: { backupName: "b", namespace: { source: "shop", name: "shop" } } };
   const script = {

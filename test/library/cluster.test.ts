@@ -131,7 +131,7 @@ describe("containers", () => {
       },
       hungry: ({ use }) => use({ memoryBytes: 2 ** 30 }),
     };
-    await using cluster = await start({ images, otherImages: "missing" });
+    await using cluster = await start({ images, defaultImage: "missing" });
     const limited = { resources: { limits: { memory: "1Mi" } } };
     await cluster.apply([
       podOf("crash", { image: "crash:RC1" }),
@@ -239,7 +239,7 @@ describe("the network", () => {
 });
 
 describe("nodes", () => {
-  test.each(["kill", "cutOff"] as const)("after %s of the leader, another one moves its pods", async (fault) => {
+  test.each(["kill", "partition"] as const)("after %s of the leader, another one moves its pods", async (fault) => {
     await using cluster = await start({ nodes: 4, servers: 3 });
     await cluster.apply(deploymentOf(4, "web"));
     await readyPods(cluster, 4);
@@ -284,11 +284,11 @@ describe("nodes", () => {
     await readyPods(cluster, 4);
     const minority = [cluster.leader!, cluster.node("node-4")];
     const majority = cluster.nodes.filter((node) => !minority.includes(node));
-    for (const node of minority) node.cutOff(majority);
+    for (const node of minority) node.partition(majority);
     await readyPods(cluster, 4, ({ spec }) => majority.some(({ name }) => name === spec!.nodeName));
     for (const node of minority) node.reconnect();
     await cluster.waitFor(async () => (await podsOf(cluster)).length === 4);
-    expect(() => minority[0]!.cutOff(["node-4"] as never)).toThrow("takes a list of nodes");
+    expect(() => minority[0]!.partition(["node-4"] as never)).toThrow("takes a list of nodes");
   });
 
   test("after a reboot, a kubelet with slow writes reports the end of the former container, and then rests", async () => {
@@ -362,7 +362,7 @@ describe("nodes", () => {
     const ports = [{ port: 8080, nodePort: 30_080 }];
     await cluster.apply([podOf("web", {}, { nodeName: "node-2" }), serviceOf("web", { type: "NodePort", ports })]);
     await cluster.waitFor(() => cluster.visit("http://node-2:30080"));
-    cluster.node("node-2").cutOff([cluster.node("node-1")]);
+    cluster.node("node-2").partition([cluster.node("node-1")]);
     expect(await textOf(cluster.visit("http://node-2:30080"))).toBe("web");
     await expect(cluster.visit("http://node-1:30080")).rejects.toThrow("refused");
   });

@@ -165,12 +165,10 @@ describe.skipIf(cannotRun(noNginx))("kubun agrees with nginx", () => {
   test.each(Object.entries(cases))("on %s", (_, given) => compare(given));
 });
 
-test("each honoured annotation has a case", () => {
+test("each honored annotation has a case", () => {
   const compared = Object.values(cases).flatMap(({ annotations, canary }) =>
     Object.keys({ ...annotations, ...canary, ...(canary && { canary }) }),
   );
-  const honoured = routeAnnotations[nginxPrefix]!.flatMap(({ names, outcome }) =>
-    outcome === "honoured" ? names : [],
-  );
-  expect(honoured.filter((name) => !compared.includes(name) && !withoutPeer.test(name))).toEqual([]);
+  const honored = routeAnnotations[nginxPrefix]!.flatMap(({ names, outcome }) => (outcome === "honored" ? names : []));
+  expect(honored.filter((name) => !compared.includes(name) && !withoutPeer.test(name))).toEqual([]);
 });

@@ -10,7 +10,7 @@ export const membershipMutations: readonly (Mutation & { readonly finding: RegEx
     finding: /lost its quorum/,
     edits: [
       edit(changer, 'await this.assign(server, "learner");', 'await this.check(server, "learner");'),
-      edit(changer, 'record.wants !== "learner"', "false"),
+      edit(changer, 'record.requestedRole !== "learner"', "false"),
       edit(changer, "(voters) => !voters.includes(memberId)", "() => true"),
     ],
   },

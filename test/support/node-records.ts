@@ -6,7 +6,7 @@ import type { LeaderKey, Storage } from "#store/mvcc/index.ts";
 export const workerRecord = (name: string, fields: Partial<NodeRecord> = {}): NodeRecord => ({
   name,
   role: "worker",
-  wants: "auto",
+  requestedRole: "auto",
   memberId: 0,
   peerAddress: "",
   address: "192.0.2.100",

@@ -5,7 +5,7 @@ import { count, defineOwnKind, object } from "./own-kind.ts";
 
 /** Named after its node and written by that node's kubelet. Does not exist until the node has had a directory. */
 export interface LocalVolumeInventory extends KubeObject {
-  readonly spec: { readonly folders: readonly LocalFolder[] };
+  readonly spec: { readonly directories: readonly LocalFolder[] };
 }
 
 export interface LocalFolder {
@@ -36,5 +36,5 @@ export const { reference: localVolumeInventories, definition: localVolumeInvento
     namespaced: false,
     description: "The local volume and snapshot directories on one node, as reported by its kubelet.",
     columns: [],
-    spec: object({ folders: { type: "array", maxItems: inventoryFoldersMax, items: folder } }, ["folders"]),
+    spec: object({ directories: { type: "array", maxItems: inventoryFoldersMax, items: folder } }, ["directories"]),
   });

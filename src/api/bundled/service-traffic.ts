@@ -15,7 +15,7 @@ export interface ServiceTrafficSpec {
   /** Hold requests while the Service has no endpoints, because an autoscaler will start a pod. */
   readonly holdRequests?: boolean;
   /** The pods of a version under canary analysis. */
-  readonly newPods?: {
+  readonly canary?: {
     readonly addresses: readonly string[];
     /** Their share of HTTP requests. By default they are weighted like any other pod. */
     readonly percent?: number;
@@ -29,9 +29,9 @@ export interface TrafficCounts {
   /** HTTP requests that pods completed or failed. `errors` counts those with status 500 or higher. */
   readonly responses: number;
   readonly errors: number;
-  /** The subsets of `responses` and `errors` that `newPods` served. */
-  readonly newResponses: number;
-  readonly newErrors: number;
+  /** The subsets of `responses` and `errors` that `canary` served. */
+  readonly canaryResponses: number;
+  readonly canaryErrors: number;
 }
 
 /** Exists only while requests are in flight or held, or connections are active. */
@@ -46,14 +46,14 @@ export interface TrafficReport extends TrafficCounts {
 /** A proxy reports at this interval while there is traffic. */
 export const trafficReportMs = 2_000;
 
-export const noTraffic: TrafficCounts = { requests: 0, responses: 0, errors: 0, newResponses: 0, newErrors: 0 };
+export const noTraffic: TrafficCounts = { requests: 0, responses: 0, errors: 0, canaryResponses: 0, canaryErrors: 0 };
 
 export const sumOfTraffic = (a: TrafficCounts, b: Partial<TrafficCounts>): TrafficCounts => ({
   requests: a.requests + (b.requests ?? 0),
   responses: a.responses + (b.responses ?? 0),
   errors: a.errors + (b.errors ?? 0),
-  newResponses: a.newResponses + (b.newResponses ?? 0),
-  newErrors: a.newErrors + (b.newErrors ?? 0),
+  canaryResponses: a.canaryResponses + (b.canaryResponses ?? 0),
+  canaryErrors: a.canaryErrors + (b.canaryErrors ?? 0),
 });
 
 const report = object(
@@ -63,10 +63,10 @@ const report = object(
     requests: count,
     responses: count,
     errors: count,
-    newResponses: count,
-    newErrors: count,
+    canaryResponses: count,
+    canaryErrors: count,
   },
-  ["time", "periodMs", "requests", "responses", "errors", "newResponses", "newErrors"],
+  ["time", "periodMs", "requests", "responses", "errors", "canaryResponses", "canaryErrors"],
 );
 
 export const { reference: serviceTraffic, definition: serviceTrafficDefinition } = defineOwnKind<ServiceTraffic>({
@@ -76,11 +76,11 @@ export const { reference: serviceTraffic, definition: serviceTrafficDefinition }
   description: "Traffic to one Service, for autoscalers and rollouts. The cluster creates and deletes this object.",
   columns: [
     { name: "Holds", type: "boolean", jsonPath: ".spec.holdRequests" },
-    { name: "Canary", type: "integer", jsonPath: ".spec.newPods.percent" },
+    { name: "Canary", type: "integer", jsonPath: ".spec.canary.percent" },
   ],
   spec: object({
     holdRequests: { type: "boolean" },
-    newPods: object({ addresses: { type: "array", items: text }, percent: { ...count, maximum: 100 } }, ["addresses"]),
+    canary: object({ addresses: { type: "array", items: text }, percent: { ...count, maximum: 100 } }, ["addresses"]),
   }),
   status: object({ reports: { type: "object", additionalProperties: report } }),
 });

@@ -34,7 +34,7 @@ export interface VolumeMoveStatus {
   /** What the move is waiting for, or why it failed. */
   readonly message?: string | undefined;
   /** When the phase began (RFC 3339). */
-  readonly since?: string;
+  readonly lastTransitionTime?: string;
   readonly to?: string;
   /** The volume in the spec and all volumes that share a pod with it. They move together. */
   readonly volumes?: readonly MovingVolume[];
@@ -44,8 +44,8 @@ export interface VolumeMoveStatus {
 
 export interface MovingVolume {
   readonly name: string;
-  readonly fromFolder: string;
-  readonly toFolder: string;
+  readonly sourceDirectory: string;
+  readonly targetDirectory: string;
 }
 
 export const hasMoveEnded = ({ status }: VolumeMove): boolean =>
@@ -79,9 +79,9 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
   status: object({
     phase: { type: "string", enum: [...volumeMovePhases] },
     message: text,
-    since: text,
+    lastTransitionTime: text,
     to: text,
-    volumes: listOf(object({ name: text, fromFolder: text, toFolder: text })),
+    volumes: listOf(object({ name: text, sourceDirectory: text, targetDirectory: text })),
     passes: count,
   }),
 });

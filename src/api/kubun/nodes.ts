@@ -2,7 +2,7 @@
 import type { Node } from "../types/core.v1.ts";
 
 /** Set after a cluster restore on Nodes that have not reconnected yet. */
-export const awaitedAnnotation = "kubun.dev/awaited";
+export const awaitedAnnotation = "kubun.dev/awaiting-reconnect";
 
 /**
  * A `worker` reconnects on its own. A former `server` must rejoin, as must most `other` nodes. `taken` is a worker that

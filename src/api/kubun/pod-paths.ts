@@ -10,15 +10,15 @@ export const podPathsAnnotation = "kubun.dev/pod-paths";
 /** The path to a group of nodes that are all reached in the same manner. */
 export interface PodPath {
   /** The encapsulation. `blocked` means that encryption is required but not possible. */
-  readonly way: "routes" | "vxlan" | "wireguard" | "blocked";
+  readonly encapsulation: "routes" | "vxlan" | "wireguard" | "blocked";
   readonly relay?: string | undefined;
   /** Largest pod packet size in bytes. Absent until measured. */
   readonly mtu?: number | undefined;
   /** Whether packets leave the nodes' own network segments unencrypted. */
-  readonly isExposed: boolean;
+  readonly unencrypted: boolean;
   /** The first few node names. */
   readonly nodes: readonly string[];
-  readonly hasMoreNodes: boolean;
+  readonly truncated: boolean;
 }
 
 /** Parses the pod paths annotation. Malformed entries are dropped, because nodes write the annotation themselves. */
@@ -32,8 +32,8 @@ export function podPathsOf(node: Node): readonly PodPath[] {
   }
 }
 
-const isWellFormed = ({ way, relay = "", mtu = 0, nodes }: PodPath): boolean =>
-  ["routes", "vxlan", "wireguard", "blocked"].includes(way) &&
+const isWellFormed = ({ encapsulation, relay = "", mtu = 0, nodes }: PodPath): boolean =>
+  ["routes", "vxlan", "wireguard", "blocked"].includes(encapsulation) &&
   Number.isInteger(mtu) &&
   Array.isArray(nodes) &&
   [relay, ...nodes].every((name) => typeof name === "string" && /^[a-z0-9.-]*$/.test(name));

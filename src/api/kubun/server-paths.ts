@@ -15,11 +15,11 @@ export interface ServerPath {
   readonly address: string;
   readonly port: number;
   /** The node's source address as the server sees it. Behind NAT, it differs from the node's InternalIP. */
-  readonly seenAs: string;
+  readonly observedAddress: string;
   /** Whether the server can connect to the node's kubelet directly. If not, it uses the node's reverse tunnel. */
-  readonly isDirect: boolean;
-  /** If `isDirect`, the address at which the server reaches the kubelet: the InternalIP or an external address. */
-  readonly reachedAt?: string;
+  readonly direct: boolean;
+  /** If `direct`, the address at which the server reaches the kubelet: the InternalIP or an external address. */
+  readonly reachableAddress?: string;
   /** Whether the two machines can reach each other's peer port, which Raft members require. */
   readonly canPeer: boolean;
 }

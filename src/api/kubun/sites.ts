@@ -12,9 +12,17 @@ export const isRemote = ({ metadata }: Pick<Node, "metadata">): boolean => metad
 export const serverPathsOf = (node: Pick<Node, "metadata">): readonly ServerPath[] =>
   uncheckedServerPathsOf(node).filter(isWellFormed);
 
-const isWellFormed = ({ server, address, port, seenAs, reachedAt = seenAs }: ServerPath): boolean =>
+const isWellFormed = ({
+  server,
+  address,
+  port,
+  observedAddress,
+  reachableAddress = observedAddress,
+}: ServerPath): boolean =>
   typeof server === "string" &&
-  [address, seenAs, reachedAt].every((each) => typeof each === "string" && canonicalIp(each) === each) &&
+  [address, observedAddress, reachableAddress].every(
+    (each) => typeof each === "string" && canonicalIp(each) === each,
+  ) &&
   Number.isInteger(port) &&
   port > 0 &&
   port <= 0xffff;

@@ -131,7 +131,7 @@ export const componentProblemDefinitions = {
     what: "The cluster restore on server {name} is incomplete.",
     remedy: "Fix the cause given in the message. The server retries automatically.",
   },
-  AccessRestored: {
+  RevokedAccessRestored: {
     severity: "warning",
     what: "This cluster was restored, so users, tokens, nodes and keys that were revoked after the backup may work again.",
     remedy:
@@ -254,7 +254,7 @@ export const componentProblemDefinitions = {
     remedy:
       "Check the network between the two nodes, and allow ICMP echo in their firewalls. Traffic returns by itself.",
   },
-  FastFailoverOff: {
+  FastFailoverDisabled: {
     severity: "warning",
     what: "Node {name} cannot monitor other nodes, so it keeps sending Service traffic to a dead node for several seconds.",
     remedy:
@@ -314,7 +314,7 @@ export const componentProblemDefinitions = {
     what: "The --api-address setting of server {name} is not in effect.",
     remedy: "Remove the setting on {name}, or set it to the cluster's address, and restart its agent.",
   },
-  DnsLookupsFail: {
+  DnsLookupsFailing: {
     severity: "critical",
     dependsOn: ["ConntrackFull"],
     what: "DNS lookups of external names fail or return wrong results for pods on node {name}.",
@@ -325,7 +325,7 @@ export const componentProblemDefinitions = {
     what: "Node {name} is ignoring an entry in the DNSConfig.",
     remedy: 'Run "agent edit dnsconfig.kubun.dev default" and fix the entry.',
   },
-  RouteServiceFails: {
+  RouteDependencyUnavailable: {
     severity: "warning",
     what: "Routes on node {name} are rejecting requests because a service they depend on is unavailable.",
     remedy:

@@ -22,11 +22,11 @@ export interface ProblemDefinition extends ProblemText {
 
 /** Codes of the problems that prevent a node from running pods. */
 export const nodeDown = [
-  "NodeSilent",
+  "NodeNotReporting",
   "NodeOffline",
   "NodeShutDown",
   "NodeNotReady",
-  "NodeNotReturned",
-  "NodeMustJoin",
+  "NodeNotReconnected",
+  "NodeMustRejoin",
   "NodeInOldCluster",
 ] as const;

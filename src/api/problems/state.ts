@@ -83,13 +83,13 @@ export interface StoreMember {
 
 export interface CertificateWarning {
   readonly node: string;
-  readonly reason: "CertificateRenewalFailed" | "CertificateEnds" | "CertificateNotYetValid" | "AuthorityEnds";
+  readonly reason: "CertificateRenewalFailed" | "CertificateExpiring" | "CertificateNotYetValid" | "CaExpiring";
   readonly message: string;
 }
 
 export interface SnapshotWarning {
   readonly reason:
-    "ScheduledSnapshotFailed" | "ScheduledSnapshotLate" | "ScheduledSnapshotMissing" | "OldSnapshotsNotDeleted";
+    "ScheduledSnapshotFailed" | "ScheduledSnapshotOverdue" | "ScheduledSnapshotMissing" | "OldSnapshotsNotDeleted";
   readonly node: string;
   readonly since: string;
   readonly message: string;

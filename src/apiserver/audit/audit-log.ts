@@ -101,7 +101,7 @@ export class AuditLog {
       .counter("apiserver_audit_requests_rejected_total", "Requests that failed because they could not be audited")
       .set(this.#rejected);
     registry
-      .counter("kubun_audit_omitted_refusals_total", "Rejected requests omitted from the audit log by rate limiting")
+      .counter("kubun_audit_omitted_rejections_total", "Rejected requests omitted from the audit log by rate limiting")
       .set(this.#omittedRefusals);
   }
 

@@ -46,8 +46,8 @@ export const nodeConnections = defineHostComponent({
      * A node at another site is probed through its tunnel. Its private address may belong to an unrelated machine in
      * the local network.
      */
-    const probe = ({ name, address, port, reachedAt }: ProbeTarget): Promise<ProbeAnswer> => {
-      const known = reachedAt === undefined ? address : new Map(reachedAt).get(nodeName);
+    const probe = ({ name, address, port, reachableAddress }: ProbeTarget): Promise<ProbeAnswer> => {
+      const known = reachableAddress === undefined ? address : new Map(reachableAddress).get(nodeName);
       return known === undefined ? tunnels.probe(name) : tryConnect({ address: known, port });
     };
     return started({ direct, tunnels, dialer, probe }, () => {

@@ -13,7 +13,7 @@ import {
 import { type ByteStream, cidrHas, cidrsOf, errorMessage, type World } from "#lib/base/index.ts";
 import { splitPem } from "#lib/pki/index.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
-import { reachedAt } from "#store/cluster/index.ts";
+import { reachableAddress } from "#store/cluster/index.ts";
 import { defineHostComponent, type Live, started, whileRunning } from "../components/component.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { bindAddress } from "../config/network/addresses.ts";
@@ -116,7 +116,7 @@ export class ReverseTunnels {
     const found = await locateServer(known, { clock: world.clock, ca: access.clientTls().ca, entry });
     if (found !== known && this.clients.has(name)) {
       identity.changeCluster({
-        servers: identity.cluster.servers.map((each) => (each.name === name ? reachedAt(each, found) : each)),
+        servers: identity.cluster.servers.map((each) => (each.name === name ? reachableAddress(each, found) : each)),
       });
     }
     return found;

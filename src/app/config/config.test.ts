@@ -13,8 +13,8 @@ const folder = testFolder();
 
 describe("settings", () => {
   test("a simulated node has no Service proxy, and no directories outside the default data directory", () => {
-    const { disabled, podLogs, driverDir } = resolveConfig({ dataDir: "/var/lib/kubun", runtime: "simulated" });
-    expect([disabled.has("proxy"), podLogs, driverDir]).toEqual([
+    const { disabled, podLogsDir, driverDir } = resolveConfig({ dataDir: "/var/lib/kubun", runtime: "simulated" });
+    expect([disabled.has("proxy"), podLogsDir, driverDir]).toEqual([
       true,
       "/var/lib/kubun/kubelet/logs",
       "/var/lib/kubun/kubelet",

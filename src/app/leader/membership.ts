@@ -34,7 +34,7 @@ export const raftMembership = defineComponent({
       storage: store.storage,
       leaderKey,
       member: store.member,
-      votersMax: config.votersMax,
+      maxVoters: config.maxVoters,
       replaceAfterMs: config.replaceAfterMs,
       async stateOfWorker(name) {
         const node = await findNode(client, name);

@@ -37,7 +37,7 @@ export async function planRejoin(
     }
   }
   if (answer.type === "member") return { type: "follow", clusterId: answer.clusterId, servers: answer.servers };
-  if (answer.type === "stranger" && !answer.isRelated && cluster.role === "server" && cluster.servers.length === 0) {
+  if (answer.type === "unknown" && !answer.isRelated && cluster.role === "server" && cluster.servers.length === 0) {
     throw ownClusterError();
   }
   if (token !== undefined) return { type: "join" };

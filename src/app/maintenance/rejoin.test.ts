@@ -13,7 +13,7 @@ describe("agent join on a directory with a node", () => {
     member: { type: "member", clusterId: "old", servers, isRelated: true },
     restored: { type: "member", clusterId: "new", servers, isRelated: true },
     former: { type: "former", isRelated: true },
-    foreign: { type: "stranger", isRelated: false },
+    foreign: { type: "unknown", isRelated: false },
     silent: undefined,
   } as const;
   type Answer = keyof typeof answers;

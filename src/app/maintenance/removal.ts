@@ -11,7 +11,7 @@ export async function isRemoved(dataDirectory: string): Promise<boolean> {
   const asked = await Promise.allSettled(file.cluster.servers.map((peer) => askAsNode(file, paths, { peer })));
   const answers = asked.flatMap((each) => (each.status === "fulfilled" ? each.value.type : []));
   // `former` means that an administrator or a restore removed the node. Its Node and its volumes are still in use.
-  return answers.length > 0 && answers.every((type) => type === "stranger");
+  return answers.length > 0 && answers.every((type) => type === "unknown");
 }
 
 /** Keeps the node from starting again. Its agent must have stopped. */

@@ -58,7 +58,7 @@ test("a reset refuses a running worker, which holds no lock on a store", async (
 test("a reset of a copied data directory leaves the containers of the original alone", async () => {
   const original = dataDirectoryWith(["pki/ca.key"]);
   const copy = dataDirectoryWith(["pki/ca.key"]);
-  const node = { ...sampleNodeFile, runtime: "simulated", dataplane: false, startedAs: original };
+  const node = { ...sampleNodeFile, runtime: "simulated", dataplane: false, lastDataDir: original };
   for (const directory of [original, copy]) writeNodeFile(join(directory, "node.json"), node);
   const steps: string[] = [];
   for (const dataDirectory of [copy, original])
@@ -145,10 +145,10 @@ test("without a node, a reset changes something only if it deletes volumes", asy
  * must not contain `providers/local`, or a reset would remove network devices from the host.
  */
 function addNode(dataDirectory: string): string {
-  const podLogs = dataDirectoryWith(["shop_db_uid/db/0.log", "shop_db_foreign/db/0.log"]);
+  const podLogsDir = dataDirectoryWith(["shop_db_uid/db/0.log", "shop_db_foreign/db/0.log"]);
   mkdirSync(join(dataDirectory, "kubelet/pods/uid"), { recursive: true });
-  writeNodeFile(join(dataDirectory, "node.json"), { ...sampleNodeFile, podLogs });
-  return podLogs;
+  writeNodeFile(join(dataDirectory, "node.json"), { ...sampleNodeFile, podLogsDir });
+  return podLogsDir;
 }
 
 test.each([
@@ -158,7 +158,7 @@ test.each([
   "a reset with keepData=%p takes the steps %j, and removes only its own pods' logs",
   async (keepData, expected, files) => {
     const dataDirectory = dataDirectoryWith(["pki/ca.key", "kubelet/volumes/pvc-1/table"]);
-    const podLogs = addNode(dataDirectory);
+    const podLogsDir = addNode(dataDirectory);
     symlinkSync("missing", join(dataDirectory, "runtime"));
     const steps: string[] = [];
     const outcome = await resetNode({
@@ -168,7 +168,7 @@ test.each([
       onStep: (step) => void steps.push(step),
     });
     expect(outcome).toEqual({ hadNode: true, isChanged: true, left: [] });
-    expect([steps, filesIn(dirname(dataDirectory)), readdirSync(podLogs)]).toEqual([
+    expect([steps, filesIn(dirname(dataDirectory)), readdirSync(podLogsDir)]).toEqual([
       expected,
       files,
       ["shop_db_foreign"],
@@ -217,9 +217,9 @@ test.each<[string, string[], string[], string[]]>([
 test("a first start that fails before it has joined leaves nothing", async () => {
   const root = testFolder();
   const found = surveyDataDirectory(root);
-  const podLogs = addNode(root);
+  const podLogsDir = addNode(root);
   await undoFirstStart(root, { found, made: undefined });
-  expect([readdirSync(root), readdirSync(podLogs)]).toEqual([[], ["shop_db_foreign"]]);
+  expect([readdirSync(root), readdirSync(podLogsDir)]).toEqual([[], ["shop_db_foreign"]]);
 });
 
 test("the size of user data is measured", async () => {

@@ -91,9 +91,9 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
 }
 
 /** A copy that remains after a move names the same containers, devices and sockets as the node that now uses them. */
-function isLeftoverCopy({ root }: DataPaths, { startedAs = root, nodeName, cluster }: NodeFile): boolean {
+function isLeftoverCopy({ root }: DataPaths, { lastDataDir = root, nodeName, cluster }: NodeFile): boolean {
   if (isSameDirectory(root, defaultDataDirectory())) return false;
-  return [defaultDataDirectory(), startedAs].some((directory) => {
+  return [defaultDataDirectory(), lastDataDir].some((directory) => {
     const other = isSameDirectory(root, directory)
       ? undefined
       : readJsonFile<Partial<NodeFile>>(dataPaths(directory).node);
@@ -147,7 +147,7 @@ export async function removePodsAndNetwork(
 ): Promise<void> {
   await endProcesses(findDetachedProcesses(paths));
   await destroyContainers(node.runtime as RuntimeName, paths);
-  if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
+  if (node.podLogsDir) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogsDir });
   await unmountVolumes(paths, node);
   const { log } = createSystemWorld({ level: "warn" });
   if (node.cluster.apiAddress) removeApiRedirect(node.cluster.apiAddress.address, log);

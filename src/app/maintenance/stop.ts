@@ -39,8 +39,8 @@ const overheadMsMax = 20_000;
 export async function stopNode(dataDirectory: string, onStep: (what: string) => void): Promise<string> {
   const node = readNodeFile(dataPaths(dataDirectory).node);
   if (node === undefined) throw new ConfigError(`${dataDirectory} holds no node; pass the node's --data-dir`);
-  const { startedAs = dataDirectory, shutdownMs = defaultShutdownMs } = node;
-  const paths = dataPaths(isSameDirectory(startedAs, dataDirectory) ? startedAs : dataDirectory);
+  const { lastDataDir = dataDirectory, shutdownMs = defaultShutdownMs } = node;
+  const paths = dataPaths(isSameDirectory(lastDataDir, dataDirectory) ? lastDataDir : dataDirectory);
   const endMs = performance.now() + shutdownMs;
 
   onStep("stopping pods");

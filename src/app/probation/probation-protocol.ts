@@ -6,7 +6,7 @@
 /**
  * Environment variable that holds the supervising parent's PID. Grandchildren inherit it, but it has no effect on them.
  */
-export const probationVariable = "KUBUN_TRIAL";
+export const probationVariable = "KUBUN_PROBATION";
 
 /** Exit code with which a binary on probation asks to be installed. Any other exit rejects it. */
 export const provenExitCode = 80;

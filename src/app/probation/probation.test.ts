@@ -16,19 +16,19 @@ const timeMs = 3_600_000;
 /** Tries a shell script. Its first argument is a file that it may write. */
 function begin(script: string) {
   const folder = testFolder();
-  const program = join(folder, "agent");
+  const binaryPath = join(folder, "agent");
   const path = join(folder, "agent.new");
   const note = join(folder, "note");
-  writeFileSync(program, "installed");
+  writeFileSync(binaryPath, "installed");
   writeFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const sha256 = { old: "a", new: "b" };
   writeState(folder, {
     id: "1",
-    program,
+    binaryPath,
     sha256,
     isPrepared: true,
     problems: {},
-    trial: { side: "new", path, timeMs },
+    probation: { side: "new", path, timeMs },
   });
   let endTime = (): void => undefined;
   const clock: Clock = {
@@ -46,7 +46,7 @@ function begin(script: string) {
   const outcome = runProbation({ world, folder, words: [note], stopped: stop.promise });
   const result = async () => ({
     type: (await outcome).type,
-    isReplaced: readFileSync(program, "utf8") !== "installed",
+    isReplaced: readFileSync(binaryPath, "utf8") !== "installed",
     problem: readState(folder)!.problems.new,
   });
   const noted = async () => {
@@ -58,7 +58,7 @@ function begin(script: string) {
 
 describe("a binary on probation", () => {
   test("is installed when it has proven itself", async () => {
-    const probation = begin(`[ "$KUBUN_TRIAL" = "$PPID" ] && exit ${provenExitCode}`);
+    const probation = begin(`[ "$KUBUN_PROBATION" = "$PPID" ] && exit ${provenExitCode}`);
     expect(await probation.result()).toEqual({ type: "installed", isReplaced: true, problem: undefined });
   });
 
@@ -124,7 +124,7 @@ describe("a binary on probation", () => {
 
   test.each([
     ["knows that it is on probation", "", "installed"],
-    ["does not pass its probation on to other processes", "KUBUN_TRIAL=0", "rejected"],
+    ["does not pass its probation on to other processes", "KUBUN_PROBATION=0", "rejected"],
   ] as const)("%s", async (_title, variables, type) => {
     const code = `process.exit(require("${import.meta.dir}/probation-protocol.ts").isOnProbation ? 80 : 1)`;
     expect((await begin(`exec env ${variables} "${process.execPath}" -e '${code}'`).outcome).type).toBe(type);

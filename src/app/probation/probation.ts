@@ -20,20 +20,20 @@ export interface ProbationOptions {
   readonly stopped: Promise<unknown>;
 }
 
-/** After `installed`, the caller must execute `program`. After `rejected`, the caller must start the node again. */
+/** After `installed`, the caller must execute `binaryPath`. After `rejected`, the caller must start the node again. */
 export type ProbationOutcome =
-  { readonly type: "installed"; readonly program: string } | { readonly type: "rejected" | "stopped" };
+  { readonly type: "installed"; readonly binaryPath: string } | { readonly type: "rejected" | "stopped" };
 
 const stopMsMax = 10_000;
 
 export async function runProbation(options: ProbationOptions): Promise<ProbationOutcome> {
   const { world, folder } = options;
   const state = readState(folder)!;
-  const { side, path, timeMs } = state.trial!;
+  const { side, path, timeMs } = state.probation!;
   try {
     if ((await watch(options, path, timeMs)) === "stopped") return { type: "stopped" };
-    renameDurablySync(path, state.program);
-    return { type: "installed", program: state.program };
+    renameDurablySync(path, state.binaryPath);
+    return { type: "installed", binaryPath: state.binaryPath };
   } catch (error) {
     const problem = `the ${side} binary ${errorMessage(error)}`;
     world.log.error(`${problem}; restarting the node with the installed binary`);

@@ -41,11 +41,11 @@ export async function listMembers({ storage, member }: ClusterCall): Promise<Res
 /** Responds with all members once the server has its new role. */
 export async function changeMember(call: ClusterCall, name: string): Promise<Response> {
   const record = await findMember(call, name);
-  const { wants } = await readJson(call);
-  if (wants !== "voter" && wants !== "learner") throw badRequest('wants must be "voter" or "learner"');
+  const { requestedRole } = await readJson(call);
+  if (requestedRole !== "voter" && requestedRole !== "learner") throw badRequest('wants must be "voter" or "learner"');
   if (record.role !== "server") throw badRequest(`${name} is a worker; it holds no replica that could vote`);
   if (call.roles === undefined) throw badRequest("this cluster uses an external etcd, so its servers do not vote");
-  await call.roles.assign(record, wants).catch(throwAsApiError);
+  await call.roles.assign(record, requestedRole).catch(throwAsApiError);
   return listMembers(call);
 }
 

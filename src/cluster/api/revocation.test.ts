@@ -9,7 +9,7 @@ const keys = { kubelet: "kubelet-key", "kubelet-server": "server-key", proxy: "p
 const record: NodeRecord = {
   name: "w1",
   role: "worker",
-  wants: "worker",
+  requestedRole: "worker",
   memberId: 0,
   peerAddress: "",
   address: "192.0.2.1",

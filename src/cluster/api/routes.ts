@@ -108,7 +108,7 @@ export interface ClusterApiOptions extends Pick<
   readonly settings: ClusterSettings;
   /** This server's Kubernetes version. A joining node's version must be compatible with it. */
   readonly version: string;
-  readonly votersMax: number;
+  readonly maxVoters: number;
   readonly nodeState: (name: string) => Promise<NodeState>;
   /** Returns whether a machine is alive at this `host:port`, meaning that it accepts or refuses a connection. */
   readonly answersAt: (address: string) => Promise<boolean>;
@@ -135,7 +135,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     client,
     pki,
     binaries,
-    roles: member && new RoleChanger({ world, storage, member, votersMax: options.votersMax }),
+    roles: member && new RoleChanger({ world, storage, member, maxVoters: options.maxVoters }),
     findLeaveBlockers: options.findLeaveBlockers,
     nodeName: options.nodeName,
     nodes: options.nodes,
@@ -154,7 +154,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
       clusterId: options.clusterId,
       version: options.version,
       hasMembers: member !== undefined,
-      votersMax: options.votersMax,
+      maxVoters: options.maxVoters,
       sha256Hex,
       isRevoked: (secretSha256) => options.users.isRevoked(secretSha256),
       isSignature: keyProof.isValid,

@@ -19,11 +19,11 @@ export interface TokenInfo {
   readonly created: string;
   /** Empty if the token never expires. */
   readonly expires: string;
-  readonly isExpired: boolean;
+  readonly expired: boolean;
   readonly description: string;
-  /** Number of machines that have joined with the token. A `usesMax` of 0 means unlimited. */
+  /** Number of machines that have joined with the token. A `maxUses` of 0 means unlimited. */
   readonly uses: number;
-  readonly usesMax: number;
+  readonly maxUses: number;
   /** Time of the last join; `lastUsedBy` is its node. Both are empty for an unused token. */
   readonly lastUsed: string;
   readonly lastUsedBy: string;
@@ -51,7 +51,7 @@ export async function createToken(call: ClusterCall): Promise<Response> {
   const settings = readSettings({ ...(before && settingsOf(before)), ...given });
   const token = newToken(fingerprintOf(pki.ca.published.certificate), world.random);
   const nowMs = world.clock.now();
-  const { role, ttlMs, usesMax, description } = settings;
+  const { role, ttlMs, maxUses, description } = settings;
   const record: TokenRecord = {
     id: token.id,
     role,
@@ -59,7 +59,7 @@ export async function createToken(call: ClusterCall): Promise<Response> {
     createdMs: nowMs,
     createdBy: call.request.authenticatedUser.username,
     expiresMs: ttlMs === 0 ? 0 : nowMs + ttlMs,
-    ...(usesMax === 0 ? {} : { usesMax }),
+    ...(maxUses === 0 ? {} : { maxUses }),
     ...(description === "" ? {} : { description }),
   };
   const isOver = ({ id, expiresMs }: TokenRecord): boolean =>
@@ -80,24 +80,24 @@ export async function createToken(call: ClusterCall): Promise<Response> {
 interface TokenSettings {
   readonly role: TokenRole;
   readonly ttlMs: number;
-  readonly usesMax: number;
+  readonly maxUses: number;
   readonly description: string;
 }
 
-function settingsOf({ role, createdMs, expiresMs, usesMax = 0, description = "" }: TokenRecord): TokenSettings {
-  return { role, ttlMs: expiresMs === 0 ? 0 : expiresMs - createdMs, usesMax, description };
+function settingsOf({ role, createdMs, expiresMs, maxUses = 0, description = "" }: TokenRecord): TokenSettings {
+  return { role, ttlMs: expiresMs === 0 ? 0 : expiresMs - createdMs, maxUses, description };
 }
 
 /** A server token grants full control of the cluster, so it defaults to a single use. */
 function readSettings(given: Record<string, unknown>): TokenSettings {
   const { role = "server", ttlMs = 86_400_000, description = "" } = given;
   if (role !== "server" && role !== "worker") throw badRequest('role must be "server" or "worker"');
-  const { usesMax = role === "server" ? 1 : 0 } = given;
+  const { maxUses = role === "server" ? 1 : 0 } = given;
   if (typeof ttlMs !== "number" || !(ttlMs >= 0 && ttlMs <= ttlMsMax)) throw badRequest("ttlMs must be a number of ms");
-  if (typeof usesMax !== "number" || !Number.isInteger(usesMax) || usesMax < 0 || usesMax > usesLimit) {
-    throw badRequest(`usesMax must be a whole number up to ${usesLimit}; 0 means unlimited`);
+  if (typeof maxUses !== "number" || !Number.isInteger(maxUses) || maxUses < 0 || maxUses > usesLimit) {
+    throw badRequest(`maxUses must be a whole number up to ${usesLimit}; 0 means unlimited`);
   }
-  return { role, ttlMs, usesMax, description: typeof description === "string" ? description : "" };
+  return { role, ttlMs, maxUses, description: typeof description === "string" ? description : "" };
 }
 
 /** Omits the deleted tokens that a restore has brought back. */
@@ -134,7 +134,7 @@ export async function deleteTokensOf(call: ClusterCall, username: string): Promi
 }
 
 function tokenInfo(record: TokenRecord, nowMs: number): TokenInfo {
-  const { id, role, createdMs, expiresMs, description = "", uses = 0, usesMax = 0, lastUse } = record;
+  const { id, role, createdMs, expiresMs, description = "", uses = 0, maxUses = 0, lastUse } = record;
   const time = (ms: number) => new Date(ms).toISOString();
   return {
     id,
@@ -142,9 +142,9 @@ function tokenInfo(record: TokenRecord, nowMs: number): TokenInfo {
     created: time(createdMs),
     description,
     uses,
-    usesMax,
+    maxUses,
     expires: expiresMs === 0 ? "" : time(expiresMs),
-    isExpired: expiresMs !== 0 && nowMs >= expiresMs,
+    expired: expiresMs !== 0 && nowMs >= expiresMs,
     lastUsed: lastUse === undefined ? "" : time(lastUse.atMs),
     lastUsedBy: lastUse?.node ?? "",
   };

@@ -36,8 +36,8 @@ export async function openTunnel(call: ClusterCall): Promise<Response> {
   const own = await readNode(storage, server, { serializable: true });
   const peerPort = record.peerAddress && own?.peerAddress ? Number(splitHostPort(own.peerAddress).port) : undefined;
   const stream = upgrade(call);
-  const { address: seenAs, fd } = request.connection!;
-  const hello = { type: "hello", server, seenAs, peerPort } as const;
+  const { address: observedAddress, fd } = request.connection!;
+  const hello = { type: "hello", server, observedAddress, peerPort } as const;
   void nodes.tunnels.serve({
     nodeName,
     stream,
@@ -113,12 +113,12 @@ async function measure(call: ClusterCall, nodeName: string, request: Measure): P
   const { kubelet, externalAddresses } = request;
   const record = await readNode(call.storage, nodeName, { serializable: true });
   if (record === undefined) throw notFound(`${nodeName} is not a member`);
-  const [reachedAt, reachesPeerPort] = await Promise.all([
+  const [reachableAddress, reachesPeerPort] = await Promise.all([
     call.nodes.direct.measure({ nodeName, addresses: [kubelet.address, ...externalAddresses], port: kubelet.port }),
     // Between two servers, each tests its own direction.
     record.role === "server" || reachesCandidate(call, record, request),
   ]);
-  return { type: "measured", reachedAt, reachesPeerPort };
+  return { type: "measured", reachableAddress, reachesPeerPort };
 }
 
 /**

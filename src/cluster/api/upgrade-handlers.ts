@@ -89,21 +89,23 @@ function checkNodes(all: readonly ObservedNode[], { binaries, without }: Upgrade
         "use a release with binaries for all architectures, or skip nodes with --without",
     );
   }
-  const troubled = nodes.find(({ trouble }) => trouble !== undefined);
+  const troubled = nodes.find(({ unhealthyReason }) => unhealthyReason !== undefined);
   if (troubled === undefined) return;
-  const { name, trouble } = troubled;
-  throw conflict(`the cluster is not healthy: ${name} ${trouble}; repair it, or skip it with --without ${name}`);
+  const { name, unhealthyReason } = troubled;
+  throw conflict(
+    `the cluster is not healthy: ${name} ${unhealthyReason}; repair it, or skip it with --without ${name}`,
+  );
 }
 
-function parseRequest({ binaries, without = [], timeoutMs, settleMs }: Record<string, unknown>): UpgradeRequest {
+function parseRequest({ binaries, without = [], timeoutMs, minHealthyMs }: Record<string, unknown>): UpgradeRequest {
   if (!Array.isArray(binaries) || binaries.length === 0) throw badRequest("binaries must be a non-empty list");
   const parsed = binaries.map(parseBinary);
   const isUnique = (key: keyof Binary): boolean => new Set(parsed.map((each) => each[key])).size === parsed.length;
   if (!isUnique("architecture") || !isUnique("sha256")) throw badRequest("specify one binary per architecture");
   if (!Array.isArray(without) || !without.every(isText)) throw badRequest("without must be a list of names");
   if (!isCount(timeoutMs, periodMsMax) || timeoutMs < 1000) throw badRequest("the timeout must be from 1s to 1h");
-  if (!isCount(settleMs, periodMsMax)) throw badRequest("the settle time must be from 0s to 1h");
-  return { binaries: parsed, without, timeoutMs, settleMs };
+  if (!isCount(minHealthyMs, periodMsMax)) throw badRequest("the settle time must be from 0s to 1h");
+  return { binaries: parsed, without, timeoutMs, minHealthyMs };
 }
 
 function parseBinary(value: unknown): Binary {
@@ -178,7 +180,7 @@ export async function exchangeReport(call: ClusterCall): Promise<Response> {
 function parseReport(report: object): NodeReport {
   const { success, output } = v.safeParse(nodeReportSchema, {
     version: "",
-    isTrial: false,
+    onProbation: false,
     isPrepared: false,
     ...report,
   });

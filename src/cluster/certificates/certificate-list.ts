@@ -46,9 +46,9 @@ export async function readCertificateList(
   const replacements = records.flatMap((record): readonly RotationStatus[] => {
     const { name, replacement } = record;
     if (replacement === undefined) return [];
-    const { step, startedMs, stepMs, overlapMs, without } = replacement;
+    const { step, startedMs, stepStartedMs, overlapMs, without } = replacement;
     const { waitingFor } = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs });
-    const overlapEnds = step === "sign" && overlapMs > 0 ? time(stepMs + overlapMs) : "";
+    const overlapEnds = step === "sign" && overlapMs > 0 ? time(stepStartedMs + overlapMs) : "";
     return [{ authority: name, step, started: time(startedMs), overlapEnds, waitingFor, without }];
   });
   const names = new Set(nodes.map(({ name }) => name));

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { KnownCa, NodeCertificate } from "#store/cluster/index.ts";
 import { parseReport } from "./certificate-report.ts";
 
-const authority: KnownCa = { name: "ca", fingerprint: "f", notAfterMs: 2, isSigning: true };
+const authority: KnownCa = { name: "ca", fingerprint: "f", notAfterMs: 2, signing: true };
 const certificate: NodeCertificate = {
   name: "kubelet",
   authority: "ca",

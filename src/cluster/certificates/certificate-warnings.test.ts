@@ -25,8 +25,8 @@ function check(
     node: "w1",
     certificates: [certificate],
     authorities: [
-      { name: "ca", fingerprint: "x", notAfterMs: time(authority), isSigning: true },
-      { name: "service-account", fingerprint: "y", notAfterMs: 0, isSigning: true },
+      { name: "ca", fingerprint: "x", notAfterMs: time(authority), signing: true },
+      { name: "service-account", fingerprint: "y", notAfterMs: 0, signing: true },
     ],
     ...(problem === undefined ? {} : { problem }),
   };
@@ -39,14 +39,14 @@ test("certificates that are renewed in time cause no warning", () => {
 
 test("a certificate that should have been renewed is reported with its expiry date", () => {
   const advice = "and w1 has not renewed them; it renews them when it is running and can reach a server";
-  expect(check({ end: 31 })).toEqual([`CertificateEnds: kubelet: expiring on 2027-02-01, ${advice}`]);
-  expect(check({ end: -1 })).toEqual([`CertificateEnds: kubelet: expired on 2026-12-31, ${advice}`]);
+  expect(check({ end: 31 })).toEqual([`CertificateExpiring: kubelet: expiring on 2027-02-01, ${advice}`]);
+  expect(check({ end: -1 })).toEqual([`CertificateExpiring: kubelet: expired on 2026-12-31, ${advice}`]);
 });
 
 test("wrong clocks, failed renewals and expiring CAs are reported", () => {
   expect(check({ start: 1, authority: 200 }, "no server answers")).toEqual([
     "CertificateRenewalFailed: no server answers",
     "CertificateNotYetValid: kubelet: not valid yet; check the nodes' clocks",
-    'AuthorityEnds: ca: expiring on 2027-07-20; rotate with "agent certs rotate --authority"',
+    'CaExpiring: ca: expiring on 2027-07-20; rotate with "agent certs rotate --authority"',
   ]);
 });

@@ -4,7 +4,7 @@ import type { NodeCertificates } from "#store/cluster/index.ts";
 
 export interface CertificateWarning {
   readonly node: string;
-  readonly reason: "CertificateRenewalFailed" | "CertificateEnds" | "CertificateNotYetValid" | "AuthorityEnds";
+  readonly reason: "CertificateRenewalFailed" | "CertificateExpiring" | "CertificateNotYetValid" | "CaExpiring";
   readonly message: string;
 }
 
@@ -34,11 +34,11 @@ export function certificateWarnings(
       message: `${namesOf(early)}: not valid yet; check the nodes' clocks`,
     },
     ending.length > 0 && {
-      reason: "CertificateEnds",
+      reason: "CertificateExpiring",
       message: `${namesOf(ending)}: ${endOf(ending, nowMs)}, and ${node} has not renewed them; it renews them when it is running and can reach a server`,
     },
     endingAuthorities.length > 0 && {
-      reason: "AuthorityEnds",
+      reason: "CaExpiring",
       message: `${namesOf(endingAuthorities)}: ${endOf(endingAuthorities, nowMs)}; rotate with "agent certs rotate --authority"`,
     },
   ];

@@ -32,7 +32,7 @@ export async function createAuthorityRecord(name: CaName, options: NewAuthorityO
   return {
     name,
     newest: fingerprintOf(certificate),
-    replacement: { step: "trust", startedMs: nowMs, stepMs: nowMs, overlapMs, certificate, keys, without: [] },
+    replacement: { step: "trust", startedMs: nowMs, stepStartedMs: nowMs, overlapMs, certificate, keys, without: [] },
     successions: [...earlier, ...rotationProofsTo(pki, name, certificate)],
     ...(name === "ca" && { crossCertificate: await crossSign(pki.ca.published, certificate) }),
   };

@@ -32,7 +32,7 @@ export function describeNode(folder: PkiDirectory, node: string): NodeCertificat
         notAfterMs,
         // A worker has no CA keys. It assumes that the CA which issued its own certificates is the CA that currently
         // signs.
-        isSigning: signing ? publicKeyFingerprint === fingerprintOf(signing) : fingerprint === ownIssuer,
+        signing: signing ? publicKeyFingerprint === fingerprintOf(signing) : fingerprint === ownIssuer,
       }),
     );
   });
@@ -40,7 +40,7 @@ export function describeNode(folder: PkiDirectory, node: string): NodeCertificat
     name: "service-account",
     fingerprint: fingerprintOf(key),
     notAfterMs: 0,
-    isSigning: index === 0,
+    signing: index === 0,
   }));
   return { node, authorities: [...authorities, ...tokenKeys], certificates };
 }

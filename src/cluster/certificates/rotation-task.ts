@@ -40,11 +40,11 @@ export async function takeNextSteps({ world, storage, leaderKey }: RotationTaskO
     const nowMs = world.clock.now();
     const plan = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs, phase });
     // Restart the step if the clock was set back.
-    const next = isFromFuture(replacement.stepMs, nowMs) ? replacement.step : plan.next;
+    const next = isFromFuture(replacement.stepStartedMs, nowMs) ? replacement.step : plan.next;
     if (next === undefined) continue;
     const { replacement: _, ...rest } = record;
     const moved: CaRecord =
-      next === "done" ? rest : { ...rest, replacement: { ...replacement, step: next, stepMs: nowMs } };
+      next === "done" ? rest : { ...rest, replacement: { ...replacement, step: next, stepStartedMs: nowMs } };
     const key = caRecordKey(name);
     const compare = [{ key, target: "value", result: "=", value: encodeRecord(record) }] as const;
     const put = { type: "put", key, value: encodeRecord(moved) } as const;

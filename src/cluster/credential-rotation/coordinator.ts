@@ -68,7 +68,7 @@ export class RotationCoordinator {
   async start(): Promise<string> {
     const { clock, random } = this.#options.world;
     const id = random.bytes(4).toHex();
-    const times = { startedMs: clock.now(), phaseMs: clock.now() };
+    const times = { startedMs: clock.now(), phaseStartedMs: clock.now() };
     await this.#write(undefined, [putRotation({ id, phase: "nodeKeys", ...times, stalePods: [], completedSteps: [] })]);
     return id;
   }
@@ -88,7 +88,7 @@ export class RotationCoordinator {
     const options = { pki, records, nodeKeys, overlapMs: 0, nowMs };
     const created = await Promise.all(authorities.map((name) => createAuthorityRecord(name, options)));
     const { compare, success } = replaceCaRecords(records, created);
-    const approved = putRotation({ ...rotation, phase: "authorities", phaseMs: nowMs });
+    const approved = putRotation({ ...rotation, phase: "authorities", phaseStartedMs: nowMs });
     // A server that is removed from now on has the new keys, and is a new exposure.
     await this.#write(rotation, [...success, approved, { type: "delete", ...exposureRange }], compare);
     world.log.info("started to replace all credentials", { id });

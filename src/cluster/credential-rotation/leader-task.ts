@@ -85,7 +85,7 @@ export async function findCredentialProblems(storage: Storage, failure?: string)
         code: "CredentialRotationIncomplete",
         detail: 'nobody approved it, so nothing was replaced or is restricted; to accept that, pass "--dismiss"',
       });
-    else problems.push({ code: "AccessRestored", detail: `the restored data is from ${exposure.time}` });
+    else problems.push({ code: "RevokedAccessRestored", detail: `the restored data is from ${exposure.time}` });
   }
   if (servers.length > 0) problems.push({ code: "RemovedServerHasKeys", detail: `removed: ${servers.join(", ")}` });
   return problems;

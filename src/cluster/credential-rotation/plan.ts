@@ -32,7 +32,8 @@ export function planPhase({ rotation, nodes, reports, replacements, nowMs }: Rot
     nodes.filter((node) => matches(node, reports.get(node.name))).map(({ name }) => name);
   const contested = namesOf((_, report) => report?.isContested === true);
   const plan = (waitingFor: readonly string[], next?: Partial<CredentialRotation> | false): PhasePlan => ({
-    next: next && waitingFor.length + contested.length === 0 ? { ...rotation, ...next, phaseMs: nowMs } : undefined,
+    next:
+      next && waitingFor.length + contested.length === 0 ? { ...rotation, ...next, phaseStartedMs: nowMs } : undefined,
     waitingFor: [...new Set(waitingFor)],
     contested,
   });
@@ -49,7 +50,7 @@ export function planPhase({ rotation, nodes, reports, replacements, nowMs }: Rot
       );
     case "tokens": {
       const stalePods = findStalePods(nodes.flatMap(({ name }) => reports.get(name) ?? []));
-      const isOver = stalePods.length === 0 || Math.abs(nowMs - rotation.phaseMs) >= tokenOverlapMs;
+      const isOver = stalePods.length === 0 || Math.abs(nowMs - rotation.phaseStartedMs) >= tokenOverlapMs;
       const unrefreshed = namesOf((_, report) => report?.unrefreshedPods === undefined);
       return plan([...behind, ...unrefreshed], isOver && { phase: "tokenKey", stalePods });
     }

@@ -21,8 +21,8 @@ function node(name: string, { ready = "True", hasImage = false, architecture = "
     server,
     address: "192.0.2.1",
     port: 6443,
-    seenAs: "192.0.2.9",
-    isDirect: true,
+    observedAddress: "192.0.2.9",
+    direct: true,
     canPeer: true,
   }));
   const annotations = {

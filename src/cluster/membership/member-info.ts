@@ -7,7 +7,7 @@ export interface MemberInfo {
   readonly name: string;
   readonly id: string;
   readonly role: "leader" | "voter" | "learner" | "joining" | "worker";
-  readonly wants: string;
+  readonly requestedRole: string;
   readonly peerAddress: string;
   readonly address: string;
   /** The floating API address, if this server holds it. */
@@ -42,14 +42,14 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
     return learners.includes(memberId) ? "learner" : "joining";
   };
   return records.map((record): MemberInfo => {
-    const { memberId, name, wants, address, zone } = record;
+    const { memberId, name, requestedRole, address, zone } = record;
     const lostEntries = status?.lostEntries.get(memberId);
     const follower = known?.followers.find((each) => each.member === memberId);
     return {
       name,
       id: memberId === 0 ? "" : memberId.toString(16),
       role: roleOf(record),
-      wants,
+      requestedRole,
       peerAddress: memberId === 0 ? "" : record.peerAddress,
       address,
       ...(endpoint && holder?.name === name && { apiAddress: endpoint.address }),

@@ -2,7 +2,7 @@
 import { lookup } from "node:dns/promises";
 import { type Clock, isIp, joinHostPort, within } from "#lib/base/index.ts";
 import { readJsonAnswer } from "#lib/base/schema/index.ts";
-import { clusterPaths, publicCasSchema, reachedAt, type ServerAddress } from "#store/cluster/index.ts";
+import { clusterPaths, publicCasSchema, reachableAddress, type ServerAddress } from "#store/cluster/index.ts";
 import { firstPreferred } from "./first-preferred.ts";
 import type { Endpoint } from "./protocol.ts";
 import { serverItself } from "./sockets.ts";
@@ -28,7 +28,7 @@ export async function locateServer(server: ServerAddress, { clock, ca, entry }: 
   const candidates = [...new Map(all.map((each) => [joinHostPort(each.address, each.port), each])).values()];
   if (candidates.length === 1) return server;
   const found = await firstPreferred(clock, candidates, async (each) => (await askName(each, ca)) === server.name);
-  return found === undefined ? server : reachedAt(server, found);
+  return found === undefined ? server : reachableAddress(server, found);
 }
 
 /** Resolves the name every time, because home networks use dynamic DNS for addresses that change. */

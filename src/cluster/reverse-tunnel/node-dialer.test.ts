@@ -11,8 +11,8 @@ const internal = "192.168.1.1";
 const external = "203.0.113.9";
 const pod = { address: "10.42.1.5", port: 443 };
 
-function nodeReachedAt(reachedAt: string | undefined): Node {
-  const paths = [{ server: "s", address: "203.0.113.1", port: 6443, seenAs: external, reachedAt }];
+function nodeReachedAt(reachableAddress: string | undefined): Node {
+  const paths = [{ server: "s", address: "203.0.113.1", port: 6443, observedAddress: external, reachableAddress }];
   return {
     metadata: { name: "n", annotations: { [serverPathsAnnotation]: JSON.stringify(paths) } },
     status: {

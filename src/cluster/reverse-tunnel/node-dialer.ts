@@ -64,7 +64,9 @@ export class NodeDialer {
     const { nodeName, sockets, connect } = this.#options;
     const name = node.metadata.name!;
     const paths = serverPathsOf(node);
-    const isNear = paths.some(({ server, reachedAt }) => server === nodeName && reachedAt === internalAddressOf(node));
+    const isNear = paths.some(
+      ({ server, reachableAddress }) => server === nodeName && reachableAddress === internalAddressOf(node),
+    );
     if (name === nodeName || paths.length === 0 || isNear) return target;
     const socketPath = await sockets.open(`${this.#keyOf(name)} ${joinHostPort(target.address, target.port)}`, () =>
       this.#throughTunnels(name, target).catch((error: DialError) => {

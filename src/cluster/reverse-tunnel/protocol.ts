@@ -45,7 +45,7 @@ const helloSchema = v.object({
   type: v.literal("hello"),
   server: v.string(),
   /** The control connection's source address as the server sees it. */
-  seenAs: v.string(),
+  observedAddress: v.string(),
   /** The server's Raft peer port. Present if the node is a member too, or may become one. */
   peerPort: v.optional(v.number()),
 });
@@ -72,7 +72,7 @@ export type Measure = Infer<typeof measureSchema>;
 const measuredSchema = v.object({
   type: v.literal("measured"),
   /** The address at which the kubelet presented the node's certificate. Absent if there is none. */
-  reachedAt: v.optional(v.string()),
+  reachableAddress: v.optional(v.string()),
   reachesPeerPort: v.boolean(),
 });
 export type Measured = Infer<typeof measuredSchema>;

@@ -234,8 +234,8 @@ export class TunnelClient {
     await joinStreams(local, stream, stop.signal);
   }
 
-  async #takeMeasurement({ endpoint, hello }: Control, { reachedAt, reachesPeerPort }: Measured): Promise<void> {
-    const { server, seenAs, peerPort } = hello;
+  async #takeMeasurement({ endpoint, hello }: Control, { reachableAddress, reachesPeerPort }: Measured): Promise<void> {
+    const { server, observedAddress, peerPort } = hello;
     const { address, port } = endpoint;
     const canPeer =
       reachesPeerPort && peerPort !== undefined && (await this.#options.accepts({ address, port: peerPort }));
@@ -244,13 +244,13 @@ export class TunnelClient {
       server,
       address,
       port,
-      seenAs,
-      isDirect: reachedAt !== undefined,
-      ...(reachedAt && { reachedAt }),
+      observedAddress,
+      direct: reachableAddress !== undefined,
+      ...(reachableAddress && { reachableAddress }),
       canPeer,
     };
     // Remeasure soon after a path degrades, because it often recovers quickly, as after a restart.
-    if ((before?.isDirect && !this.path.isDirect) || (before?.canPeer && !canPeer)) this.#measurements.reset();
+    if ((before?.direct && !this.path.direct) || (before?.canPeer && !canPeer)) this.#measurements.reset();
   }
 }
 

@@ -7,7 +7,7 @@ import { TunnelClient } from "./tunnel-client.ts";
 import { TunnelServer } from "./tunnel-server.ts";
 
 const endpoint = { address: "203.0.113.1", port: 6443 };
-const hello = { type: "hello", server: "s", seenAs: "203.0.113.9", peerPort: 2380 } as const;
+const hello = { type: "hello", server: "s", observedAddress: "203.0.113.9", peerPort: 2380 } as const;
 const request: Measure = { type: "measure", kubelet: { address: "192.168.1.1", port: 10250 }, externalAddresses: [] };
 const measured = { type: "measured", reachesPeerPort: false } as const;
 
@@ -53,7 +53,13 @@ test("the server gets the connection that it asks for, or the node's reason", as
   expect(await new Response((await server.dial("n")).readable).text()).toBe("kubelet");
   await expect(server.dial("n", endpoint)).rejects.toThrow("not mine");
   await expect(server.dial("other")).rejects.toThrow("has no tunnel");
-  expect(client.path).toEqual({ server: "s", ...endpoint, seenAs: hello.seenAs, isDirect: false, canPeer: false });
+  expect(client.path).toEqual({
+    server: "s",
+    ...endpoint,
+    observedAddress: hello.observedAddress,
+    direct: false,
+    canPeer: false,
+  });
 });
 
 test("a link that comes back keeps its connections, and a router that has forgotten them does not", async () => {

@@ -40,7 +40,7 @@ export async function observeNodes(sources: NodeSources, upgrade?: Upgrade): Pro
       architecture: info?.architecture,
       version: report?.version ?? info?.kubeletVersion,
       role: role === "leader" || role === "worker" ? role : "server",
-      trouble: replicaProblem(member) ?? (node === undefined || isNodeReady(node) ? undefined : "is not ready"),
+      unhealthyReason: replicaProblem(member) ?? (node === undefined || isNodeReady(node) ? undefined : "is not ready"),
     };
   });
 }

@@ -19,11 +19,18 @@ const begun: Upgrade = {
   binaries: [],
   without: [],
   timeoutMs: 40_000,
-  settleMs: 10_000,
+  minHealthyMs: 10_000,
   phase: "preparing",
   message: "",
 };
-const prepared: NodeReport = { id: "1", version: "", runs: "old", isTrial: false, isPrepared: true, wants: "new" };
+const prepared: NodeReport = {
+  id: "1",
+  version: "",
+  runningBinary: "old",
+  onProbation: false,
+  isPrepared: true,
+  desiredBinary: "new",
+};
 
 interface ModelNode {
   readonly name: string;
@@ -52,7 +59,7 @@ class Model {
   }));
 
   node = (name: string): ModelNode => this.nodes.find((each) => each.name === name)!;
-  sides = (): string => this.nodes.map(({ state }) => state.runs + (state.isTrial ? "?" : "")).join(" ");
+  sides = (): string => this.nodes.map(({ state }) => state.runningBinary + (state.onProbation ? "?" : "")).join(" ");
 
   runUntil(isDone: () => boolean = () => false): this {
     for (let rounds = 0; isUnderWay(this.upgrade) && !isDone(); rounds++) {
@@ -67,7 +74,10 @@ class Model {
       if (node.downFor > 0) node.downFor -= 1;
       else if (isActive()) this.#act(node);
     }
-    const seen = this.nodes.map((node) => ({ ...node, trouble: node.downFor > 0 ? "is not ready" : undefined }));
+    const seen = this.nodes.map((node) => ({
+      ...node,
+      unhealthyReason: node.downFor > 0 ? "is not ready" : undefined,
+    }));
     this.upgrade = this.planner.next(this.upgrade, seen, (this.nowMs += 1000));
   }
 
@@ -75,9 +85,9 @@ class Model {
     node.report = node.state;
     const instruction = instructionFor(this.upgrade, node.name, this.nodes.length);
     if (instruction === undefined) return;
-    const { wants } = instruction;
-    if (wants !== node.state.wants) {
-      node.state = { ...node.state, wants, problem: undefined };
+    const { desiredBinary } = instruction;
+    if (desiredBinary !== node.state.desiredBinary) {
+      node.state = { ...node.state, desiredBinary, problem: undefined };
       return;
     }
     const action = planNode(instruction, node.state);
@@ -86,13 +96,16 @@ class Model {
       node.state = { ...node.state, isPrepared: true };
       return;
     }
-    this.events.push(`${node.name} ${action} ${wants}`);
+    this.events.push(`${node.name} ${action} ${desiredBinary}`);
     node.downFor = 2;
-    const installed = node.state.runs === "new" ? "old" : "new";
+    const installed = node.state.runningBinary === "new" ? "old" : "new";
     const changes = {
-      try: node.crashes === wants ? { problem: "it crashed" } : { runs: wants, isTrial: true },
-      keep: { isTrial: false },
-      reject: { runs: installed, isTrial: false },
+      try:
+        node.crashes === desiredBinary
+          ? { problem: "it crashed" }
+          : { runningBinary: desiredBinary, onProbation: true },
+      keep: { onProbation: false },
+      reject: { runningBinary: installed, onProbation: false },
     } as const;
     node.state = { ...node.state, ...changes[action] };
   }
@@ -109,7 +122,7 @@ describe("an upgrade", () => {
     const model = new Model();
     model.upgrade = { ...begun, without: ["w"] };
     model.node("w").downFor = Infinity;
-    model.node("b").state = { ...prepared, runs: "both" };
+    model.node("b").state = { ...prepared, runningBinary: "both" };
     model.node("a").crashes = "new";
     expect(model.runUntil().events).toEqual(["c try new", "c keep new", "a try new", "c try old", "c keep old"]);
     expect(model.upgrade).toMatchObject({ phase: "rolledBack", cause: "a: it crashed" });
@@ -128,12 +141,12 @@ describe("an upgrade", () => {
 
   test("keeps a binary only after the whole cluster was healthy for the settle time", () => {
     const model = new Model();
-    model.runUntil(() => model.node("b").report?.isTrial === true);
+    model.runUntil(() => model.node("b").report?.onProbation === true);
     for (let round = 0; round < 8; round++) model.round();
     model.node("w").downFor = 5;
     const troubleMs = model.nowMs;
     model.runUntil(() => model.upgrade.step?.action === "keep");
-    expect(model.nowMs - troubleMs).toBe(5000 + begun.settleMs);
+    expect(model.nowMs - troubleMs).toBe(5000 + begun.minHealthyMs);
   });
 
   test("waits while another node is down, and fails if it stays down", () => {
@@ -180,7 +193,7 @@ describe("an upgrade", () => {
         if (random() < 0.02) model.planner = new UpgradePlanner();
         if (random() < 0.005 && model.upgrade.phase === "upgrading") model.upgrade = rollBack(model.upgrade, "abort");
         model.round(() => random() < 0.6);
-        const busy = model.nodes.filter(({ downFor, state }) => downFor > 0 || state.isTrial);
+        const busy = model.nodes.filter(({ downFor, state }) => downFor > 0 || state.onProbation);
         if (busy.length > 1) throw new Error(`seed ${seed}: two nodes at once after ${model.events.join(", ")}`);
       }
       const { phase } = model.upgrade;
@@ -202,9 +215,9 @@ describe("the next state", () => {
   const trying = { phase: "upgrading", step: { node: "a", action: "try" } } as const;
   const keeping = { phase: "upgrading", step: { node: "a", action: "keep" } } as const;
   const reverting = { ...trying, phase: "rollingBack" } as const;
-  const onProbation = node("a", { runs: "new", isTrial: true });
+  const onProbation = node("a", { runningBinary: "new", onProbation: true });
   const copying = node("b", { isPrepared: false });
-  const down = { trouble: "is down" };
+  const down = { unhealthyReason: "is down" };
 
   test.each<[string, Partial<Upgrade>, UpgradeNode[], number, Partial<Upgrade>]>([
     [
@@ -275,14 +288,14 @@ describe("the next state", () => {
     [
       "requires the worker that rolls back to be healthy",
       reverting,
-      [node("a", { isTrial: true }, down)],
+      [node("a", { onProbation: true }, down)],
       10_000,
       { message: "a has the old binary on probation; waiting: a is down" },
     ],
     [
       "gives up on a node that cannot roll back",
       { ...reverting, lost: ["b"] },
-      [node("a", { wants: "old", problem: "full" })],
+      [node("a", { desiredBinary: "old", problem: "full" })],
       0,
       { step: undefined, lost: ["b", "a"], message: "a: full" },
     ],
@@ -309,7 +322,8 @@ describe("the next state", () => {
 
 test("waiting nodes poll less often in large clusters, and skipped nodes get no instruction", () => {
   const upgrade: Upgrade = { ...begun, without: ["c"], step: { node: "a", action: "try" } };
-  const delays = (name: string) => [1, 100, 10_000].map((count) => instructionFor(upgrade, name, count)?.againMs);
+  const delays = (name: string) =>
+    [1, 100, 10_000].map((count) => instructionFor(upgrade, name, count)?.pollIntervalMs);
   expect(delays("a")).toEqual([250, 250, 250]);
   expect(delays("b")).toEqual([250, 500, 20_000]);
   expect(instructionFor(upgrade, "c", 1)).toBeUndefined();

@@ -5,7 +5,7 @@ export interface UpgradeNode {
   readonly name: string;
   readonly role: "leader" | "server" | "worker";
   /** A phrase that follows the node name, such as "is not ready". Absent if the node is healthy. */
-  readonly trouble?: string | undefined;
+  readonly unhealthyReason?: string | undefined;
   readonly report?: NodeReport | undefined;
 }
 
@@ -31,11 +31,11 @@ export class UpgradePlanner {
     const isNeeded = (node: UpgradeNode): boolean =>
       phase === "upgrading" || node.role !== "worker" || node === current;
     const needed = all.filter((node) => !without.includes(node.name) && isNeeded(node));
-    const troubled = needed.find(({ trouble }) => trouble !== undefined);
-    const trouble = troubled && `${troubled.name} ${troubled.trouble}`;
-    const healthyMs = this.#health.sameForMs([id, phase, step, current?.report, trouble], nowMs);
-    if (current !== undefined) return planStep(upgrade, current, { trouble, waitedMs, healthyMs });
-    return planNextNode({ ...upgrade, step: undefined }, nodes, { trouble, waitedMs });
+    const troubled = needed.find(({ unhealthyReason }) => unhealthyReason !== undefined);
+    const unhealthyReason = troubled && `${troubled.name} ${troubled.unhealthyReason}`;
+    const healthyMs = this.#health.sameForMs([id, phase, step, current?.report, unhealthyReason], nowMs);
+    if (current !== undefined) return planStep(upgrade, current, { unhealthyReason, waitedMs, healthyMs });
+    return planNextNode({ ...upgrade, step: undefined }, nodes, { unhealthyReason, waitedMs });
   }
 }
 
@@ -64,19 +64,24 @@ function planPreparation(upgrade: Upgrade, nodes: readonly UpgradeNode[], waited
 
 interface Waiting {
   /** Describes the first unhealthy node. */
-  readonly trouble: string | undefined;
+  readonly unhealthyReason: string | undefined;
   /** Time since the last progress. */
   readonly waitedMs: number;
 }
 
-function planNextNode(upgrade: Upgrade, nodes: readonly UpgradeNode[], { trouble, waitedMs }: Waiting): Upgrade {
+function planNextNode(
+  upgrade: Upgrade,
+  nodes: readonly UpgradeNode[],
+  { unhealthyReason, waitedMs }: Waiting,
+): Upgrade {
   const side = wantedSide(upgrade);
   // A node without a report joined after the upgrade began, and does not have the new binary.
   const left = nodes.filter(({ report }) => (report === undefined ? side === "new" : !runs(report, side)));
   const [next] = left;
   if (next === undefined) return finish(upgrade);
   if (next.report?.problem !== undefined) return giveUp(upgrade, next.name, next.report.problem);
-  const blocker = trouble ?? (next.report?.isPrepared ? undefined : `${next.name} does not have the new binary yet`);
+  const blocker =
+    unhealthyReason ?? (next.report?.isPrepared ? undefined : `${next.name} does not have the new binary yet`);
   if (blocker === undefined) {
     return {
       ...upgrade,
@@ -91,23 +96,23 @@ function planNextNode(upgrade: Upgrade, nodes: readonly UpgradeNode[], { trouble
 function planStep(
   upgrade: Upgrade,
   { name, report }: UpgradeNode,
-  { trouble, waitedMs, healthyMs }: Waiting & { readonly healthyMs: number },
+  { unhealthyReason, waitedMs, healthyMs }: Waiting & { readonly healthyMs: number },
 ): Upgrade {
   const side = wantedSide(upgrade);
   // Use the report only if the node has already seen this instruction. With an older report, the node may be starting
   // the other binary right now.
-  if (report?.wants === side) {
+  if (report?.desiredBinary === side) {
     if (report.problem !== undefined) return giveUp(upgrade, name, report.problem);
-    if (runs(report, side) && !report.isTrial) {
+    if (runs(report, side) && !report.onProbation) {
       return { ...upgrade, step: undefined, message: `${name} runs the ${side} binary` };
     }
   }
   if (waitedMs > probationMsOf(upgrade) + noticeMs)
     return giveUp(upgrade, name, "the node did not come back in time (--timeout allows more)");
-  if (upgrade.step?.action === "keep" || !report?.isTrial || !runs(report, side)) return upgrade;
-  if (trouble !== undefined)
-    return { ...upgrade, message: `${name} has the ${side} binary on probation; waiting: ${trouble}` };
-  if (healthyMs < upgrade.settleMs) return { ...upgrade, message: `${name} has the ${side} binary on probation` };
+  if (upgrade.step?.action === "keep" || !report?.onProbation || !runs(report, side)) return upgrade;
+  if (unhealthyReason !== undefined)
+    return { ...upgrade, message: `${name} has the ${side} binary on probation; waiting: ${unhealthyReason}` };
+  if (healthyMs < upgrade.minHealthyMs) return { ...upgrade, message: `${name} has the ${side} binary on probation` };
   return { ...upgrade, step: { node: name, action: "keep" }, message: `${name} is installing the ${side} binary` };
 }
 
@@ -136,9 +141,10 @@ function finish(upgrade: Upgrade): Upgrade {
   return { ...upgrade, phase: lost.length === 0 ? "rolledBack" : "failed", message };
 }
 
-const runs = (report: NodeReport, side: Side): boolean => report.runs === side || report.runs === "both";
+const runs = (report: NodeReport, side: Side): boolean =>
+  report.runningBinary === side || report.runningBinary === "both";
 
-const probationMsOf = ({ timeoutMs, settleMs }: Upgrade): number => timeoutMs + settleMs;
+const probationMsOf = ({ timeoutMs, minHealthyMs }: Upgrade): number => timeoutMs + minHealthyMs;
 
 export function namesOf(nodes: readonly { readonly name: string }[]): string {
   const first = nodes.slice(0, 3).map(({ name }) => name);
@@ -153,22 +159,29 @@ export function instructionFor(upgrade: Upgrade, name: string, nodeCount: number
   const { id, binaries, step, without } = upgrade;
   if (without.includes(name)) return undefined;
   const action = step?.node === name ? step.action : "wait";
-  const againMs = action === "wait" ? Math.min(Math.max(250, nodeCount * 5), noticeMs / 3) : 250;
-  return { id, binaries, wants: wantedSide(upgrade), action, trialMs: probationMsOf(upgrade), againMs };
+  const pollIntervalMs = action === "wait" ? Math.min(Math.max(250, nodeCount * 5), noticeMs / 3) : 250;
+  return {
+    id,
+    binaries,
+    desiredBinary: wantedSide(upgrade),
+    action,
+    probationTimeoutMs: probationMsOf(upgrade),
+    pollIntervalMs,
+  };
 }
 
 /** `keep` and `reject` end a probation. */
 export type NodeAction = "wait" | "prepare" | "try" | "keep" | "reject";
 
 /** Returns the action that a node takes for an instruction, given its current state in `report`. */
-export function planNode({ wants, action }: Instruction, report: NodeReport): NodeAction {
-  if (report.isTrial) {
-    if (action === "wait" || !runs(report, wants)) return "reject";
+export function planNode({ desiredBinary, action }: Instruction, report: NodeReport): NodeAction {
+  if (report.onProbation) {
+    if (action === "wait" || !runs(report, desiredBinary)) return "reject";
     return action === "keep" ? "keep" : "wait";
   }
   if (report.problem !== undefined) return "wait";
-  if (!report.isPrepared) return wants === "new" ? "prepare" : "wait";
-  return action === "try" && !runs(report, wants) ? "try" : "wait";
+  if (!report.isPrepared) return desiredBinary === "new" ? "prepare" : "wait";
+  return action === "try" && !runs(report, desiredBinary) ? "try" : "wait";
 }
 
 class Stopwatch {

@@ -31,7 +31,7 @@ const upgradeRequestSchema = v.object({
    * How long the whole cluster must stay healthy after a node has restarted, before that node installs the binary
    * permanently.
    */
-  settleMs: v.number(),
+  minHealthyMs: v.number(),
 });
 export type UpgradeRequest = Infer<typeof upgradeRequestSchema>;
 
@@ -70,13 +70,13 @@ export const nodeReportSchema = v.object({
   /** The running binary's version, for display only. */
   version: v.string(),
   /** `both` means that the node already ran the new binary before the upgrade. */
-  runs: v.picklist(["old", "new", "both"]),
+  runningBinary: v.picklist(["old", "new", "both"]),
   /** Whether the running binary is on probation: it is not installed yet, and the previous binary supervises it. */
-  isTrial: v.boolean(),
+  onProbation: v.boolean(),
   /** Whether the node has the new binary and has verified that it can run it. */
   isPrepared: v.boolean(),
-  /** Echoes `wants` from the last instruction that the node has seen. */
-  wants: sideSchema,
+  /** Echoes `desiredBinary` from the last instruction that the node has seen. */
+  desiredBinary: sideSchema,
   /** Why the node cannot prepare, or cannot run the wanted binary. */
   problem: v.optional(v.string()),
 });
@@ -86,12 +86,12 @@ export type NodeReport = Infer<typeof nodeReportSchema>;
 export const instructionSchema = v.object({
   id: v.string(),
   binaries: v.array(binarySchema),
-  wants: sideSchema,
+  desiredBinary: sideSchema,
   action: v.picklist(["wait", "try", "keep"]),
   /** Probation timeout, after which the binary is stopped. */
-  trialMs: v.number(),
+  probationTimeoutMs: v.number(),
   /** Delay before the node polls again. */
-  againMs: v.number(),
+  pollIntervalMs: v.number(),
 });
 export type Instruction = Infer<typeof instructionSchema>;
 

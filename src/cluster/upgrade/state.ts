@@ -10,7 +10,7 @@ import { type Side, sideSchema } from "./records.ts";
 const upgradeStateSchema = v.object({
   id: v.string(),
   /** Path of the installed binary, which the upgrade replaces. */
-  program: v.string(),
+  binaryPath: v.string(),
   /** The checksums are equal if the node needs no upgrade, or if there is no new binary for it. */
   sha256: v.object({ old: v.string(), new: v.string() }),
   isPrepared: v.boolean(),
@@ -19,8 +19,8 @@ const upgradeStateSchema = v.object({
    * (probation). If the binary crashes the machine, the failure is already on disk and the binary is not tried again.
    */
   problems: v.object({ old: v.optional(v.string()), new: v.optional(v.string()) }),
-  /** The most recent probation. `path` is next to `program`. */
-  trial: v.optional(v.object({ side: sideSchema, path: v.string(), timeMs: v.number() })),
+  /** The most recent probation. `path` is next to `binaryPath`. */
+  probation: v.optional(v.object({ side: sideSchema, path: v.string(), timeMs: v.number() })),
 });
 export type UpgradeState = Infer<typeof upgradeStateSchema>;
 

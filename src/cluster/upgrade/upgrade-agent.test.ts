@@ -39,12 +39,19 @@ const nextId = "22222222-2222-4222-8222-222222222222";
 const instruction: Instruction = {
   id,
   binaries: [binaryOf(programs.arm, "arm64"), binaryOf(programs.new)],
-  wants: "new",
+  desiredBinary: "new",
   action: "wait",
-  trialMs: 9_000,
-  againMs: 700,
+  probationTimeoutMs: 9_000,
+  pollIntervalMs: 700,
 };
-const prepared: NodeReport = { id, version: "v1", runs: "old", wants: "new", isTrial: false, isPrepared: true };
+const prepared: NodeReport = {
+  id,
+  version: "v1",
+  runningBinary: "old",
+  desiredBinary: "new",
+  onProbation: false,
+  isPrepared: true,
+};
 
 const clientOf = (respond: (request: Request) => Response | Promise<Response>) =>
   createClient({ transport: async (request) => respond(request), userAgent: "test" });
@@ -61,16 +68,16 @@ const serverWith = (...texts: readonly string[]): Client =>
 
 function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary> = {}) {
   const root = testFolder();
-  const program = join(root, "agent");
+  const binaryPath = join(root, "agent");
   const paths = {
     upgrade: join(root, "upgrade"),
     previousProgram: join(root, "previous"),
-    program,
+    binaryPath,
     runningProgram: join(root, "exe"),
   };
-  writeFileSync(program, programs[side]);
-  symlinkSync(program, paths.runningProgram);
-  const state: UpgradeState = { id, program, sha256, isPrepared: true, problems: {} };
+  writeFileSync(binaryPath, programs[side]);
+  symlinkSync(binaryPath, paths.runningProgram);
+  const state: UpgradeState = { id, binaryPath, sha256, isPrepared: true, problems: {} };
   const world = createFakeWorld();
 
   /** Runs an agent until it returns or pauses. Without `order`, no upgrade is in progress. */
@@ -109,7 +116,15 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
     return { events, reports, report: reports.at(-1) };
   }
   const save = (fields: Partial<UpgradeState> = {}) => writeState(paths.upgrade, { ...state, ...fields });
-  return { world, root, paths, state, run, save, staged: { old: `${program}.old-on-w1`, new: `${program}.new-on-w1` } };
+  return {
+    world,
+    root,
+    paths,
+    state,
+    run,
+    save,
+    staged: { old: `${binaryPath}.old-on-w1`, new: `${binaryPath}.new-on-w1` },
+  };
 }
 
 describe("preparing", () => {
@@ -121,8 +136,8 @@ describe("preparing", () => {
     expect([hasState(paths.upgrade), readState(paths.upgrade)]).toEqual([true, state]);
     expect(readdirSync(join(paths.upgrade, id))).toEqual([sha256.new]);
     expect(statSync(join(paths.upgrade, id, sha256.new)).mode & 0o777).toBe(0o600);
-    expect([paths.program, staged.new].map(read)).toEqual([programs.old, programs.new]);
-    expect(statSync(paths.previousProgram).ino).toBe(statSync(paths.program).ino);
+    expect([paths.binaryPath, staged.new].map(read)).toEqual([programs.old, programs.new]);
+    expect(statSync(paths.previousProgram).ino).toBe(statSync(paths.binaryPath).ino);
   });
 
   test("the running binary is kept even if its file was replaced", async () => {
@@ -143,7 +158,7 @@ describe("preparing", () => {
     const { run, paths } = createNode("new");
     const { events, reports } = await run({ action: "try" }, { servers: () => [] });
     expect(events).toEqual(["pause 700"]);
-    expect(reports).toEqual([undefined, { ...prepared, isPrepared: false }, { ...prepared, runs: "both" }]);
+    expect(reports).toEqual([undefined, { ...prepared, isPrepared: false }, { ...prepared, runningBinary: "both" }]);
     expect(existsSync(paths.previousProgram)).toBe(false);
   });
 
@@ -200,9 +215,9 @@ describe("starting a probation", () => {
     expect(readState(paths.upgrade)).toEqual({
       ...state,
       problems: { new: problem },
-      trial: { side: "new", path: staged.new, timeMs: 9_000 },
+      probation: { side: "new", path: staged.new, timeMs: 9_000 },
     });
-    expect(read(paths.program)).toBe(programs.old);
+    expect(read(paths.binaryPath)).toBe(programs.old);
     expect(await run({ action: "try" })).toMatchObject({ events: ["pause 700"], report: { problem } });
   });
 
@@ -231,14 +246,14 @@ describe("starting a probation", () => {
     const { run, save, paths, staged } = createNode("new");
     save({ problems: { new: "recorded in advance" } });
     writeFileSync(paths.previousProgram, programs.old);
-    const { events, reports } = await run({ wants: "old", action: "try" });
+    const { events, reports } = await run({ desiredBinary: "old", action: "try" });
     expect(reports).toEqual([
-      { ...prepared, runs: "new" },
-      { ...prepared, runs: "new", wants: "old" },
+      { ...prepared, runningBinary: "new" },
+      { ...prepared, runningBinary: "new", desiredBinary: "old" },
     ]);
     expect([events, read(staged.old)]).toEqual([["probation"], programs.old]);
     expect(readState(paths.upgrade)).toMatchObject({
-      trial: { side: "old", path: staged.old },
+      probation: { side: "old", path: staged.old },
       problems: { new: "recorded in advance" },
     });
   });
@@ -249,8 +264,8 @@ describe("a binary on probation", () => {
     ["waits for the leader's decision", { action: "try" }, "pause 700"],
     ["is proven when the leader keeps it", { action: "keep" }, "proven"],
     ["is rejected when the leader has moved on", { action: "wait" }, "rejected"],
-    ["is rejected by a rollback", { action: "try", wants: "old" }, "rejected"],
-    ["is rejected when the leader keeps the other binary", { action: "keep", wants: "old" }, "rejected"],
+    ["is rejected by a rollback", { action: "try", desiredBinary: "old" }, "rejected"],
+    ["is rejected when the leader keeps the other binary", { action: "keep", desiredBinary: "old" }, "rejected"],
     ["is rejected when the upgrade has ended", undefined, "rejected"],
     ["is rejected when another upgrade has started", { id: nextId, action: "keep" }, "rejected"],
   ])("%s", async (_title, order, event) => {
@@ -258,7 +273,7 @@ describe("a binary on probation", () => {
     save();
     const { events, reports } = await run(order);
     expect(events).toEqual([event]);
-    expect(reports[0]).toEqual({ ...prepared, runs: "new", isTrial: true });
+    expect(reports[0]).toEqual({ ...prepared, runningBinary: "new", onProbation: true });
     expect(readState(paths.upgrade)).toEqual(state);
   });
 
@@ -282,13 +297,16 @@ describe("a binary on probation", () => {
 });
 
 describe("cleaning up", () => {
-  test.each([{ wants: "old" as const }, undefined])("a failed upgrade keeps the previous binary: %j", async (end) => {
-    const { run, paths } = createNode();
-    writeFileSync(paths.previousProgram, "older binary");
-    await run({});
-    await run(end);
-    expect(read(paths.previousProgram)).toBe("older binary");
-  });
+  test.each([{ desiredBinary: "old" as const }, undefined])(
+    "a failed upgrade keeps the previous binary: %j",
+    async (end) => {
+      const { run, paths } = createNode();
+      writeFileSync(paths.previousProgram, "older binary");
+      await run({});
+      await run(end);
+      expect(read(paths.previousProgram)).toBe("older binary");
+    },
+  );
 
   test("a successful upgrade replaces the previous binary", async () => {
     const { run, paths, staged } = createNode();
@@ -324,7 +342,7 @@ describe("cleaning up", () => {
   test("a failed copy leaves no partial file", async () => {
     const { paths, root, save } = createNode();
     save();
-    await expect(copyProgram(paths.program, paths.upgrade)).rejects.toThrow("rename");
+    await expect(copyProgram(paths.binaryPath, paths.upgrade)).rejects.toThrow("rename");
     expect(readdirSync(root).sort()).toEqual(["agent", "exe", "upgrade"]);
   });
 });

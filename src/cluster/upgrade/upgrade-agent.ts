@@ -44,7 +44,7 @@ export interface UpgradeAgentOptions {
     /** Where the old binary is kept for a rollback. */
     readonly previousProgram: string;
     /** The installed binary. Default: this process's executable. */
-    readonly program?: string;
+    readonly binaryPath?: string;
     /** Refers to the running binary even if its file has been replaced. Default: `/proc/self/exe`. */
     readonly runningProgram?: string;
   };
@@ -76,13 +76,13 @@ export class UpgradeAgent {
   readonly #paths: Required<UpgradeAgentOptions["paths"]>;
   readonly #folder: string;
   #state: UpgradeState | undefined;
-  #wants: Side = "new";
+  #desiredBinary: Side = "new";
   #runningSha256 = "";
 
   constructor(options: UpgradeAgentOptions, signal: AbortSignal) {
     this.#options = options;
     this.#signal = signal;
-    this.#paths = { program: process.execPath, runningProgram: "/proc/self/exe", ...options.paths };
+    this.#paths = { binaryPath: process.execPath, runningProgram: "/proc/self/exe", ...options.paths };
     this.#folder = options.paths.upgrade;
     this.#state = readState(this.#folder);
   }
@@ -123,9 +123,9 @@ export class UpgradeAgent {
       return instruction === undefined ? undefined : 0;
     }
     // The leader must learn that this node has seen a rollback before the node acts on it.
-    if (instruction.wants !== this.#wants) {
-      if (instruction.wants === "old") this.#restorePreviousProgram(this.#state);
-      this.#wants = instruction.wants;
+    if (instruction.desiredBinary !== this.#desiredBinary) {
+      if (instruction.desiredBinary === "old") this.#restorePreviousProgram(this.#state);
+      this.#desiredBinary = instruction.desiredBinary;
       return 0;
     }
     return this.#carryOut(instruction, this.#state);
@@ -133,7 +133,7 @@ export class UpgradeAgent {
 
   async #carryOut(instruction: Instruction, state: UpgradeState): Promise<number | undefined> {
     const action = planNode(instruction, this.#report(state));
-    if (action === "wait") return instruction.againMs;
+    if (action === "wait") return instruction.pollIntervalMs;
     if (action === "keep") return this.#stop("proven");
     if (action === "reject") return this.#stop("rejected");
     try {
@@ -142,7 +142,7 @@ export class UpgradeAgent {
       this.#save({ ...state, isPrepared: true });
     } catch (error) {
       // Update the state in memory first, because the problem may be a full disk.
-      this.#state = withProblem(state, instruction.wants, errorMessage(error));
+      this.#state = withProblem(state, instruction.desiredBinary, errorMessage(error));
       this.#save(this.#state);
     }
     return 0;
@@ -156,18 +156,18 @@ export class UpgradeAgent {
   }
 
   #report({ id, sha256, isPrepared, problems }: UpgradeState): NodeReport {
-    const runs = this.#runningSha256 === sha256.old ? "old" : "new";
+    const runningBinary = this.#runningSha256 === sha256.old ? "old" : "new";
     const isCurrent = isPrepared && sha256.old === sha256.new;
-    const wants = this.#wants;
+    const desiredBinary = this.#desiredBinary;
     const { version, isOnProbation } = this.#options.running;
     return {
       id,
       version,
-      isTrial: isOnProbation,
+      onProbation: isOnProbation,
       isPrepared,
-      wants,
-      runs: isCurrent ? "both" : runs,
-      problem: runs === wants ? undefined : problems[wants],
+      desiredBinary,
+      runningBinary: isCurrent ? "both" : runningBinary,
+      problem: runningBinary === desiredBinary ? undefined : problems[desiredBinary],
     };
   }
 
@@ -175,7 +175,7 @@ export class UpgradeAgent {
     const { architecture } = this.#options.running;
     const old = this.#runningSha256;
     const sha256 = { old, new: binaries.find((binary) => binary.architecture === architecture)?.sha256 ?? old };
-    this.#state = { id, program: this.#paths.program, sha256, isPrepared: false, problems: {} };
+    this.#state = { id, binaryPath: this.#paths.binaryPath, sha256, isPrepared: false, problems: {} };
   }
 
   /** Does everything that can fail while the node is still running. Returns false if no server has the binary yet. */
@@ -230,19 +230,19 @@ export class UpgradeAgent {
   }
 
   /** Includes the node name, because several nodes on one machine may run the same file. */
-  #stagedPath({ program }: UpgradeState, side: Side): string {
-    return `${program}.${side}-on-${this.#options.nodeName}`;
+  #stagedPath({ binaryPath }: UpgradeState, side: Side): string {
+    return `${binaryPath}.${side}-on-${this.#options.nodeName}`;
   }
 
   /** Saves the running binary for a rollback. A hard link needs no space, but works only within one file system. */
   async #keepRunningProgram(state: UpgradeState): Promise<void> {
-    const { program, runningProgram, previousProgram } = this.#paths;
+    const { binaryPath, runningProgram, previousProgram } = this.#paths;
     const copy = () => copyProgram(runningProgram, previousProgram);
     const displaced = this.#displacedPath(state);
     if (existsSync(previousProgram) && !existsSync(displaced)) renameDurablySync(previousProgram, displaced);
     await rm(previousProgram, { force: true });
-    if (statSync(program).ino !== statSync(runningProgram).ino) await copy();
-    else await link(program, previousProgram).catch(copy);
+    if (statSync(binaryPath).ino !== statSync(runningProgram).ino) await copy();
+    else await link(binaryPath, previousProgram).catch(copy);
     await syncDirectory(dirname(previousProgram));
   }
 
@@ -258,12 +258,15 @@ export class UpgradeAgent {
     return join(this.#folder, id, "previous");
   }
 
-  async #beginProbation({ wants: side, trialMs }: Instruction, state: UpgradeState): Promise<undefined> {
-    const trial = { side, path: await this.#stage(state, side), timeMs: trialMs };
+  async #beginProbation(
+    { desiredBinary: side, probationTimeoutMs }: Instruction,
+    state: UpgradeState,
+  ): Promise<undefined> {
+    const probation = { side, path: await this.#stage(state, side), timeMs: probationTimeoutMs };
     if (this.#signal.aborted) return undefined;
     this.#save({
       ...withProblem(state, side, `the node was stopped while the ${side} binary was on probation`),
-      trial,
+      probation,
     });
     return this.#stop("probation");
   }

@@ -218,7 +218,7 @@ export interface ProbeTarget {
    * Set if not every server can reach the node at `address`. Lists the servers that can reach it and the address each
    * one uses.
    */
-  readonly reachedAt?: readonly (readonly [server: string, address: string])[];
+  readonly reachableAddress?: readonly (readonly [server: string, address: string])[];
 }
 
 /** How the node's kernel responded to a TCP connection attempt. `none` means a timeout or no route. */

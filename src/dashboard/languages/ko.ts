@@ -71,7 +71,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 서버에서 클러스터 복원이 완료되지 않았습니다.",
     remedy: "메시지에 나온 원인을 해결하세요. 서버가 자동으로 다시 시도합니다.",
   },
-  AccessRestored: {
+  RevokedAccessRestored: {
     what: "클러스터가 복원되어, 백업 이후에 폐기한 사용자, 토큰, 노드, 키가 다시 유효할 수 있습니다.",
     remedy:
       '"agent user list", "agent token list", "agent member list"를 확인하세요. 도난이 있었다면 서버에서 "agent rotate-credentials"를, 아니라면 "agent rotate-credentials --dismiss"를 실행하세요.',
@@ -169,7 +169,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "다른 노드가 핑에 응답하지 않아 {name} 노드가 그 노드의 파드로 서비스 트래픽을 보내지 않습니다.",
     remedy: "두 노드 사이의 네트워크를 확인하고 방화벽에서 ICMP 에코를 허용하세요. 트래픽은 자동으로 돌아옵니다.",
   },
-  FastFailoverOff: {
+  FastFailoverDisabled: {
     what: "{name} 노드가 다른 노드를 감시할 수 없어, 죽은 노드로 몇 초 동안 서비스 트래픽을 계속 보냅니다.",
     remedy:
       "메시지에 노드가 나오면 그 노드의 방화벽에서 파드 네트워크의 ping을 허용하세요. 그렇지 않으면 nf_tables를 지원하는 커널을 사용하고 에이전트를 CAP_NET_ADMIN과 CAP_NET_RAW로 실행하세요.",
@@ -216,7 +216,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 서버의 --api-address 설정이 적용되지 않았습니다.",
     remedy: "{name}에서 이 설정을 제거하거나 클러스터의 주소로 바꾼 뒤 에이전트를 다시 시작하세요.",
   },
-  DnsLookupsFail: {
+  DnsLookupsFailing: {
     what: "{name} 노드의 파드가 클러스터 외부 이름에 대해 응답을 받지 못하거나 잘못된 응답을 받습니다.",
     remedy: "메시지에 나온 네임 서버 또는 검색 도메인을 수정하세요.",
   },
@@ -257,7 +257,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',
     remedy: "메시지의 안내를 따르거나 메시지에 나온 원인을 제거하세요. 실패한 컴포넌트는 자동으로 다시 시작됩니다.",
   },
-  RouteServiceFails: {
+  RouteDependencyUnavailable: {
     what: "{name} 노드의 라우트가 필요한 서비스를 사용할 수 없어 요청을 거부합니다.",
     remedy: "메시지의 안내를 따르세요. 다음 정상 응답을 받거나 5분이 지나면 문제가 사라집니다.",
   },

@@ -123,7 +123,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const agents = segment.machines.map((machine) => {
     const logFile = join(logDirectory ?? directory, `${machine.name}.log`);
     // The address of a machine can change, so etcd's API listens on all of them.
-    const flags = ["--etcd-listen", "0.0.0.0", "--replace-after", "20s"];
+    const flags = ["--etcd-listen", "0.0.0.0", "--replace-voter-after", "20s"];
     return new Agent({ world, machine, command, directory, logFile, flags, hasOwnDisk, isDetached: true });
   });
   try {

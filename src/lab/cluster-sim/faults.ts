@@ -37,7 +37,7 @@ const powerLoss = (name: string, nodes: readonly ClusterNode[]): Fault => ({
 const partition = (name: string, nodes: readonly ClusterNode[], from?: readonly ClusterNode[]): Fault => ({
   name,
   detail: from ? `${namesOf(nodes)} from ${namesOf(from)}` : namesOf(nodes),
-  begin: () => nodes.forEach((node) => node.cutOff(from)),
+  begin: () => nodes.forEach((node) => node.partition(from)),
   end: () => nodes.forEach((node) => node.reconnect()),
 });
 

@@ -80,7 +80,7 @@ class SimulatedCluster implements Cluster {
       ...more,
       random: new SeededRandom(this.seed),
       images: options.images,
-      otherImages: options.otherImages,
+      defaultImage: options.defaultImage,
       onMessage: options.onMessage,
       outside: outside && { ...outside, send: (request) => timeline.hold(outside.send(request).then(buffered)) },
       onLog: onLog ?? (() => undefined),

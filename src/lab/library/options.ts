@@ -6,7 +6,7 @@ const clusterKeys: readonly (keyof ClusterOptions)[] = [
   "nodes",
   "servers",
   "images",
-  "otherImages",
+  "defaultImage",
   "paused",
   "startTime",
   "seed",
@@ -43,8 +43,8 @@ export function checkNodeOptions(options: NodeOptions): void {
   }
 }
 
-function checkImages({ images, otherImages = "missing" }: ClusterOptions): void {
-  for (const [name, image] of Object.entries({ ...images, otherImages })) {
+function checkImages({ images, defaultImage = "missing" }: ClusterOptions): void {
+  for (const [name, image] of Object.entries({ ...images, defaultImage })) {
     if (typeof image !== "function" && image !== "missing")
       throw new TypeError(`the image ${name} must be a function, or "missing"`);
   }

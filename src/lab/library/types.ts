@@ -17,7 +17,7 @@ export interface ClusterOptions {
    * stopped. In an init container or a pod that does not restart, the stub succeeds after one second. With `missing`, the
    * pull fails.
    */
-  readonly otherImages?: Image | "missing";
+  readonly defaultImage?: Image | "missing";
   /** With `paused`, time only advances in `advance` and `waitFor`. */
   readonly paused?: boolean;
   /** The initial time of the clock. Defaults to now. */
@@ -38,8 +38,8 @@ export interface ClusterOptions {
  * - `start` and `stop` for a container of the named pod.
  */
 export interface Message {
-  readonly from: Party;
-  readonly to: Party;
+  readonly from: Participant;
+  readonly to: Participant;
   readonly verb: string;
   /** For example `pods`, or `pods/binding` for a subresource. */
   readonly resource: string;
@@ -50,7 +50,7 @@ export interface Message {
   readonly resourceVersion?: string | undefined;
 }
 
-export interface Party {
+export interface Participant {
   readonly component: "user" | "apiserver" | "store" | "controller" | "scheduler" | "kubelet" | "proxy" | "runtime";
   /** Empty for the library's caller. */
   readonly node: string;
@@ -153,7 +153,7 @@ export interface ClusterNode {
   readonly isServer: boolean;
   readonly isUp: boolean;
   /** The machine is partitioned from all others. */
-  readonly isCutOff: boolean;
+  readonly isPartitioned: boolean;
   /** The Raft role of a running server: `leader`, `follower`, or a candidate role. */
   readonly raft: { readonly role: string; readonly term: number; readonly committedIndex: number } | undefined;
   /** Simulates a power failure. Volumes and data that the store has synced survive. */
@@ -161,8 +161,8 @@ export interface ClusterNode {
   /** Boots the machine unless it is already running. */
   start(): void;
   /** Partitions the running machine from the nodes in `from`. By default, partitions it from all nodes and from the caller. */
-  cutOff(from?: readonly ClusterNode[]): void;
-  /** Restores the links that `cutOff` cut on this machine. */
+  partition(from?: readonly ClusterNode[]): void;
+  /** Restores the links that `partition` cut on this machine. */
   reconnect(): void;
 }
 

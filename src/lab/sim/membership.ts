@@ -34,7 +34,7 @@ type Outcome = "succeeded" | "refused" | "unfinished";
 
 const stepsPerRun = 16;
 const serversMax = 6;
-const votersMax = 5;
+const maxVoters = 5;
 /** Time allowed for an election, or for the leader to finish its changes. */
 const settleMs = 15_000;
 const commandMsMax = 90_000;
@@ -151,7 +151,7 @@ export class MembershipSimulation {
   async #execute({ verb, target, via }: Command): Promise<Outcome> {
     this.#trace(`${verb} m${target.id} via m${via.id}`);
     const called = await this.#cluster.call(via, commandMsMax, async (member): Promise<Outcome> => {
-      const roles = new RoleChanger({ world: via.process!.world, storage: member.storage, member, votersMax });
+      const roles = new RoleChanger({ world: via.process!.world, storage: member.storage, member, maxVoters });
       try {
         if (verb === "remove") await roles.remove(recordOf(target));
         else await roles.assign(recordOf(target), verb === "promote" ? "voter" : "learner");
@@ -179,7 +179,9 @@ export class MembershipSimulation {
   /** On a healthy cluster, a command may fail only if no other server is willing to vote. */
   #checkResult({ verb, target }: Command, outcome: Outcome): void {
     const records = this.#records();
-    const isNeeded = records.every(({ memberId, wants }) => memberId === target.id || wants === "learner");
+    const isNeeded = records.every(
+      ({ memberId, requestedRole }) => memberId === target.id || requestedRole === "learner",
+    );
     if (outcome === "refused" && verb !== "promote" && isNeeded) return;
     demand(outcome === "succeeded", () => `${verb} m${target.id} was ${outcome} on a healthy cluster`);
     const { voters, learners } = this.#cluster.configuration!;
@@ -196,9 +198,11 @@ export class MembershipSimulation {
     // An interrupted removal may have taken effect.
     for (const machine of this.#servers)
       if (!records.some(({ memberId }) => memberId === machine.id)) this.#discard(machine);
-    const willing = records.filter(({ wants }) => wants !== "learner").map(({ memberId }) => memberId);
+    const willing = records.filter(({ requestedRole }) => requestedRole !== "learner").map(({ memberId }) => memberId);
     const voterCount = [5, 3, 1].find((count) => count <= willing.length);
-    const volunteers = records.filter(({ wants }) => wants === "promoted").map(({ memberId }) => memberId);
+    const volunteers = records
+      .filter(({ requestedRole }) => requestedRole === "promoted")
+      .map(({ memberId }) => memberId);
     this.#waitUntil("the members do not match the records", () => {
       const { voters: [voters = [], outgoing] = [], learners = [] } = this.#cluster.configuration ?? {};
       const statuses = Array.from(this.#servers, ({ member }) => member?.status());
@@ -288,7 +292,7 @@ function runLeaderTasks(machine: Machine): void {
         storage,
         leaderKey,
         member,
-        votersMax,
+        maxVoters,
         replaceAfterMs: 60_000,
         stateOfWorker: async () => ({ isReady: false, peers: [] }),
         publish: async () => undefined,
@@ -308,7 +312,7 @@ function runLeaderTasks(machine: Machine): void {
 const recordOf = ({ id }: Machine): NodeRecord => ({
   name: `m${id}`,
   role: "server",
-  wants: "auto",
+  requestedRole: "auto",
   memberId: id,
   peerAddress: `m${id}:2380`,
   address: `m${id}`,

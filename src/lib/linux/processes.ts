@@ -7,7 +7,7 @@ import { systemCall, SystemCallError, trySystemCall } from "./system-call.ts";
 export interface ProcessIdentity {
   readonly pid: number;
   /** The boot ID and the process's start time in clock ticks. */
-  readonly birth: string;
+  readonly startId: string;
 }
 
 /**
@@ -29,11 +29,11 @@ export function identifyProcess(pid: number): ProcessIdentity | undefined {
   // The state describes only the main thread. Files stay open until the last thread has exited.
   if (["Z", "X"].includes(values[fields.state] ?? "") && Number(values[fields.threads]) <= 1) return undefined;
   bootId ??= readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
-  return { pid, birth: `${bootId}/${values[fields.startTime]}` };
+  return { pid, startId: `${bootId}/${values[fields.startTime]}` };
 }
 
 export function isAlive(identity: ProcessIdentity | undefined): identity is ProcessIdentity {
-  return identity !== undefined && identifyProcess(identity.pid)?.birth === identity.birth;
+  return identity !== undefined && identifyProcess(identity.pid)?.startId === identity.startId;
 }
 
 /** Returns a close-on-exec pidfd for the process, or undefined if it has exited. */

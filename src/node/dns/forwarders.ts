@@ -152,7 +152,7 @@ class Forwarder {
         ? 'in that file or for the zone "." of a DNSConfig'
         : 'with "agent edit dnsconfig.kubun.dev default"';
     return {
-      code: "DnsLookupsFail",
+      code: "DnsLookupsFailing",
       detail: `${subject} ${fault}.`,
       remedy: `${repair}, or configure different servers ${others}.`,
     };

@@ -39,7 +39,7 @@ export class WildcardWatch {
       void this.#ask();
     }
     return this.#found.map((domain) => ({
-      code: "DnsLookupsFail",
+      code: "DnsLookupsFailing",
       detail: `The search domain ${domain} of this host has a wildcard record, so external names resolve to its address in pods.`,
       remedy:
         'Remove the domain from "search" in /etc/resolv.conf, or from the DHCP server that sets it, and restart the pods.',

@@ -54,7 +54,7 @@ const snapshotAgeMsMax = 1_000;
  * Service annotation that lists the namespaces on whose behalf nodes may connect to the Service, or `*` for all
  * namespaces.
  */
-const consentAnnotation = "kubun.dev/auth-for";
+const consentAnnotation = "kubun.dev/allow-auth-from";
 
 export class EgressGuard {
   readonly #facts: ClusterFacts;

@@ -14,7 +14,7 @@ const slice: EndpointSlice = {
 };
 
 function endpointsFor(own: string, ...paths: readonly object[]): string {
-  const text = JSON.stringify(paths.map((path) => ({ seenAs: own, port: 6443, ...path })));
+  const text = JSON.stringify(paths.map((path) => ({ observedAddress: own, port: 6443, ...path })));
   const node = { ...nodeOf(own), metadata: { annotations: { [serverPathsAnnotation]: text } } };
   return reachableApiSlices([slice], { own: node, nodeOf })
     .flatMap(({ endpoints, ports }) => endpoints!.map(({ addresses }) => `${addresses[0]}:${ports![0]!.port}`))
@@ -28,7 +28,11 @@ test("pods reach the API at the same address as their node", () => {
     sameSite: endpointsFor("10.0.0.9", { server: "10.0.0.1", address: "10.0.0.1" }),
     oneForwardedPort: endpointsFor("192.168.1.1", forwarded),
     serverOfAnotherSite: endpointsFor("10.0.0.2", forwarded),
-    onlyOneIsPublic: endpointsFor("192.168.1.1", { server: "10.0.0.1", address: "10.0.0.1", seenAs: "203.0.113.9" }),
+    onlyOneIsPublic: endpointsFor("192.168.1.1", {
+      server: "10.0.0.1",
+      address: "10.0.0.1",
+      observedAddress: "203.0.113.9",
+    }),
   }).toEqual({
     nothingMeasured: "10.0.0.1:6443 10.0.0.2:6443",
     sameSite: "10.0.0.1:6443 10.0.0.2:6443",

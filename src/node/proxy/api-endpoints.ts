@@ -20,7 +20,8 @@ export function reachableApiSlices(
     .map((path) => ({ ...path, internal: internalAddressOf(nodeOf(path.server) ?? {}) }));
   if (
     serverPaths.every(
-      ({ address, seenAs, internal = address }) => address === internal && seenAs === internalAddressOf(own),
+      ({ address, observedAddress, internal = address }) =>
+        address === internal && observedAddress === internalAddressOf(own),
     )
   )
     return slices;

@@ -17,7 +17,7 @@ export interface Picture {
   readonly routes: readonly RouteFigure[];
 }
 
-export interface NodeFigure extends Pick<ClusterNode, "name" | "isServer" | "isUp" | "isCutOff" | "raft"> {
+export interface NodeFigure extends Pick<ClusterNode, "name" | "isServer" | "isUp" | "isPartitioned" | "raft"> {
   /** As reported by the API, which detects a node failure only after some seconds. */
   readonly state: "ready" | "cordoned" | "notReady";
   readonly pods: readonly PodFigure[];
@@ -84,13 +84,13 @@ export function pictureOf(state: ClusterState): Picture {
   const podsAt = (name: string | undefined) => (placed.get(name) ?? []).map(podFigureOf);
   return {
     nowMs,
-    nodes: machines.map(({ name, isServer, isUp, isCutOff, raft }) => {
+    nodes: machines.map(({ name, isServer, isUp, isPartitioned, raft }) => {
       const node = nodes.find(({ metadata }) => metadata.name === name);
       return {
         name,
         isServer,
         isUp,
-        isCutOff,
+        isPartitioned,
         raft,
         state: node ? nodeState(node).state : "notReady",
         pods: isUp ? podsAt(name) : podsAt(name).map(withoutPower),

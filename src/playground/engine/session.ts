@@ -46,7 +46,7 @@ export interface SessionOptions {
 /** The actions available in the cluster diagram. */
 export type Action =
   | { readonly type: "deletePod"; readonly namespace: string; readonly name: string }
-  | { readonly type: "kill" | "start" | "cutOff" | "reconnect"; readonly node: string }
+  | { readonly type: "kill" | "start" | "partition" | "reconnect"; readonly node: string }
   | { readonly type: "visit"; readonly url: string }
   | { readonly type: "addNode" | "skipMinute" | "step" | "stopScript" | "interrupt" }
   | { readonly type: "slowMotion"; readonly isOn: boolean };

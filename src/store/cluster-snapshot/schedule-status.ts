@@ -62,7 +62,7 @@ export interface ScheduleStatus extends ScheduleOutcome {
 
 export interface ScheduleWarning {
   readonly reason:
-    "ScheduledSnapshotFailed" | "ScheduledSnapshotLate" | "ScheduledSnapshotMissing" | "OldSnapshotsNotDeleted";
+    "ScheduledSnapshotFailed" | "ScheduledSnapshotOverdue" | "ScheduledSnapshotMissing" | "OldSnapshotsNotDeleted";
   readonly node: string;
   readonly since: string;
   readonly message: string;
@@ -141,7 +141,7 @@ export function judgeSchedule(
         ? `These servers have --snapshot-schedule off, and take no snapshots while they are the leader: ${without.join(", ")}`
         : "The leader has recorded no result, so its target is slow or hangs, or the store cannot be written";
     const node = without[0] ?? success?.node ?? schedules[0]!.node;
-    warnings.push({ reason: "ScheduledSnapshotLate", node, since: time(dueMs), message: `${cause}. ${last}` });
+    warnings.push({ reason: "ScheduledSnapshotOverdue", node, since: time(dueMs), message: `${cause}. ${last}` });
   }
   return { ...status, warnings };
 }

@@ -198,7 +198,7 @@ describe("a snapshot that fails", () => {
     state.fault = () => new Promise(() => undefined);
     const schedule = lead();
     await world.advance(hourMs + 6 * minuteMs);
-    expect(warnings()).toMatchObject([{ reason: "ScheduledSnapshotLate", since: "2026-01-01T01:00:00Z" }]);
+    expect(warnings()).toMatchObject([{ reason: "ScheduledSnapshotOverdue", since: "2026-01-01T01:00:00Z" }]);
     await world.advance(26 * minuteMs);
     expect(warnings()[0]?.message).toStartWith("memory has not answered for 30 minutes");
     await Promise.all([schedule.stop(), world.advance(5_000)]);

@@ -30,7 +30,7 @@ const rotationSchema = v.object({
   step: rotationStepSchema,
   startedMs: v.number(),
   /** When the current step began. */
-  stepMs: v.number(),
+  stepStartedMs: v.number(),
   /** How long both CAs remain trusted after the new one starts signing. */
   overlapMs: v.number(),
   /** The new CA certificate, in PEM. */
@@ -81,7 +81,7 @@ const knownCaSchema = v.object({
   fingerprint: lineSchema,
   notAfterMs: timeSchema,
   /** Whether this CA signs new certificates. */
-  isSigning: v.boolean(),
+  signing: v.boolean(),
 });
 export type KnownCa = Infer<typeof knownCaSchema>;
 

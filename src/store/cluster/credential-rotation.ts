@@ -26,7 +26,7 @@ export const credentialRotationSchema = v.object({
   phase: phaseSchema,
   startedMs: v.number(),
   /** When the current phase began. */
-  phaseMs: v.number(),
+  phaseStartedMs: v.number(),
   /** The pods that still had or used an old token when its key was dropped. */
   stalePods: podsSchema,
   /** The steps of the `secrets` phase that are complete. */

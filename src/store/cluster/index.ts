@@ -90,7 +90,7 @@ export {
   restoredNodeSchema,
 } from "./restored-nodes.ts";
 export type { OldNode, RestoredNode } from "./restored-nodes.ts";
-export { keepReachedAddresses, reachedAt } from "./server-addresses.ts";
+export { keepReachedAddresses, reachableAddress } from "./server-addresses.ts";
 export {
   formatToken,
   newToken,

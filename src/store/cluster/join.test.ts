@@ -46,7 +46,7 @@ describe("tokens", () => {
   test("remember their machines only if their uses are limited", () => {
     const record: TokenRecord = { id: "x", role: "worker", secretSha256: "h", createdMs: 0, expiresMs: 0 };
     expect(withUse(record, user, 7)).toEqual({ ...record, uses: 1, lastUse: { node: "a", atMs: 7 } });
-    const used = withUse(withUse({ ...record, usesMax: 2 }, user, 7), { ...user, node: "b" }, 8);
+    const used = withUse(withUse({ ...record, maxUses: 2 }, user, 7), { ...user, node: "b" }, 8);
     const refusalOf = (node: string) => tokenRefusal(used, { secretSha256: "h", nowMs: 9, user: { ...user, node } });
     expect(["a", "b", "c"].map(refusalOf)).toEqual([undefined, undefined, expect.stringContaining("used by a, b;")]);
   });
@@ -64,7 +64,7 @@ describe("tokens", () => {
   });
 
   test("a used token is rejected, except when the same machine retries under the same name", () => {
-    const fresh: TokenRecord = { id: "x", role: "server", secretSha256: "h", createdMs: 0, expiresMs: 0, usesMax: 1 };
+    const fresh: TokenRecord = { id: "x", role: "server", secretSha256: "h", createdMs: 0, expiresMs: 0, maxUses: 1 };
     const used = withUse(fresh, user, 7);
     const refusalOf = (other: Partial<typeof user>) =>
       tokenRefusal(used, { secretSha256: "h", nowMs: 0, user: { ...user, ...other } });
@@ -79,7 +79,7 @@ async function setUp(more: Partial<JoinOptions> = {}) {
   const world = createFakeWorld();
   const storage = createMemoryStorage(world);
   for (const id of ["server", "worker", "once"] as const) {
-    const [role, limit] = id === "once" ? (["server", { usesMax: 1 }] as const) : [id, {}];
+    const [role, limit] = id === "once" ? (["server", { maxUses: 1 }] as const) : [id, {}];
     const record: TokenRecord = { id, role, secretSha256: sha256Hex("s"), createdMs: 0, expiresMs: 0, ...limit };
     await storage.txn({
       compare: [],
@@ -94,7 +94,7 @@ async function setUp(more: Partial<JoinOptions> = {}) {
     settings,
     version: "v1.36.2+kubun",
     hasMembers: true,
-    votersMax: 3,
+    maxVoters: 3,
     sha256Hex,
     isSignature: (key, text, signature) => signature === sign(key, text),
     nodeState: () => Promise.resolve("absent"),
@@ -108,7 +108,7 @@ async function setUp(more: Partial<JoinOptions> = {}) {
     nowMs: world.clock.now(),
     node: {
       name,
-      wants: "auto",
+      requestedRole: "auto",
       address: "127.0.0.9",
       apiPort: 6443,
       zone: "",
@@ -131,17 +131,25 @@ async function refusal(work: Promise<unknown>): Promise<string> {
 describe("joining", () => {
   test.each([
     ["in the network of the servers", {}, "server"],
-    ["that calls in the other IP family", { seenAs: "2001:db8::9", dialled: "2001:db8::1" }, "server"],
-    ["that calls the floating API address", { dialled: "10.0.0.50" }, "server"],
-    ["behind NAT", { seenAs: "203.0.113.7" }, "worker"],
-    ["that reaches its server through NAT", { dialled: "203.0.113.1" }, "worker"],
+    ["that calls in the other IP family", { observedAddress: "2001:db8::9", dialedAddress: "2001:db8::1" }, "server"],
+    ["that calls the floating API address", { dialedAddress: "10.0.0.50" }, "server"],
+    ["behind NAT", { observedAddress: "203.0.113.7" }, "worker"],
+    ["that reaches its server through NAT", { dialedAddress: "203.0.113.1" }, "worker"],
     ["whose firewall drops the connections of Raft", { answers: false }, "worker"],
   ] as const)("a node %s starts with the right role", async (_where, facts, role) => {
-    const { seenAs, dialled, answers } = { seenAs: "10.0.0.9", dialled: "10.0.0.1", answers: true, ...facts };
+    const { observedAddress, dialedAddress, answers } = {
+      observedAddress: "10.0.0.9",
+      dialedAddress: "10.0.0.1",
+      answers: true,
+      ...facts,
+    };
     const { service, storage, request } = await setUp({ answersAt: async () => answers });
     await new ApiAddressLease(storage).configure({ node: "first", value: "10.0.0.50", port: 6443 });
     await service.join(request("first", { address: "10.0.0.1" }), "127.0.0.1");
-    const answer = await service.join(request("second", { address: "10.0.0.9", dialled, wants: "voter" }), seenAs);
+    const answer = await service.join(
+      request("second", { address: "10.0.0.9", dialedAddress, requestedRole: "voter" }),
+      observedAddress,
+    );
     expect(answer).toMatchObject({ role, files: { role }, awaitsPeering: role === "worker" || undefined });
   });
 
@@ -157,11 +165,11 @@ describe("joining", () => {
   });
 
   test("the token and --role decide the role", async () => {
-    const { service, request } = await setUp({ votersMax: 1 });
+    const { service, request } = await setUp({ maxVoters: 1 });
     expect((await service.join(request("w", {}, "worker"))).role).toBe("worker");
-    expect((await service.join(request("x", { wants: "worker" }))).role).toBe("worker");
-    expect((await service.join(request("v", { wants: "voter" }))).role).toBe("server");
-    expect((await service.join(request("y", { wants: "voter" }, "worker"))).role).toBe("worker");
+    expect((await service.join(request("x", { requestedRole: "worker" }))).role).toBe("worker");
+    expect((await service.join(request("v", { requestedRole: "voter" }))).role).toBe("server");
+    expect((await service.join(request("y", { requestedRole: "voter" }, "worker"))).role).toBe("worker");
   });
 
   test("a node that rejoins without its data is a new member under the old name", async () => {
@@ -229,8 +237,8 @@ describe("joining", () => {
     expect(await typeOf("key")).toBe("member");
     expect(await typeOf("key", { role: "worker", memberId: 0 })).toBe("member");
     expect(await typeOf("key", { memberId: memberId + 1 })).toBe("former");
-    expect(await typeOf("another key")).toBe("stranger");
-    expect(await typeOf("key", { name: "b" })).toBe("stranger");
+    expect(await typeOf("another key")).toBe("unknown");
+    expect(await typeOf("key", { name: "b" })).toBe("unknown");
   });
 
   test("of ten machines sharing a single-use token, one joins, and only that one can retry", async () => {
@@ -298,25 +306,35 @@ describe("a new node's record", () => {
   const server = { role: "server", memberId: expect.any(Number), isEligible: true, peerAddress } as const;
   const waiting = { isEligible: true, peerAddress, awaitsPeering: true } as const;
   const external = { externalAddresses: ["203.0.113.1"] };
-  const dialled = "192.0.2.1";
+  const dialedAddress = "192.0.2.1";
 
   test.each<[string, Partial<JoinRequest["node"]>, NodeRecord[], Partial<NodeRecord>]>([
-    ["with --role worker", { wants: "worker" }, [], { wants: "worker" }],
+    ["with --role worker", { requestedRole: "worker" }, [], { requestedRole: "worker" }],
     ["through an HTTP proxy", {}, [serverRecord(1, { address: "2001:db8::1" })], waiting],
-    ["through a worker", { dialled: "192.0.2.100" }, [serverRecord(1), workerRecord("w1")], waiting],
-    ["through a server's pod endpoint", { dialled }, [serverRecord(2), serverRecord(3, { endpoint: dialled })], server],
-    ["one server with an external address", { dialled }, [serverRecord(1, external)], server],
-    ["servers that may be at several sites", { dialled }, [serverRecord(1, external), serverRecord(2)], waiting],
-    ["many workers", { dialled }, [serverRecord(1), ...["w1", "w2", "w3"].map((name) => workerRecord(name))], server],
+    ["through a worker", { dialedAddress: "192.0.2.100" }, [serverRecord(1), workerRecord("w1")], waiting],
+    [
+      "through a server's pod endpoint",
+      { dialedAddress },
+      [serverRecord(2), serverRecord(3, { endpoint: dialedAddress })],
+      server,
+    ],
+    ["one server with an external address", { dialedAddress }, [serverRecord(1, external)], server],
+    ["servers that may be at several sites", { dialedAddress }, [serverRecord(1, external), serverRecord(2)], waiting],
+    [
+      "many workers",
+      { dialedAddress },
+      [serverRecord(1), ...["w1", "w2", "w3"].map((name) => workerRecord(name))],
+      server,
+    ],
     [
       "enough servers with --role voter",
-      { dialled, wants: "voter" },
+      { dialedAddress, requestedRole: "voter" },
       [1, 2, 3, 4].map((id) => serverRecord(id)),
-      { ...server, wants: "voter" },
+      { ...server, requestedRole: "voter" },
     ],
     [
       "in place of one of enough servers",
-      { dialled },
+      { dialedAddress },
       [serverRecord(9, { name: "a" }), ...[1, 2, 3].map((id) => serverRecord(id))],
       server,
     ],
@@ -329,7 +347,7 @@ describe("a new node's record", () => {
   });
 
   test("with an external etcd, is a server's without a member ID, however many servers there are", async () => {
-    const { service, storage, request } = await setUp({ hasMembers: false, votersMax: 1 });
+    const { service, storage, request } = await setUp({ hasMembers: false, maxVoters: 1 });
     for (const name of ["c", "b", "a"]) await service.join(request(name), "203.0.113.7");
     expect((await readNodes(storage))[0]).toMatchObject({ role: "server", memberId: 0, peerAddress: "" });
   });

@@ -52,7 +52,7 @@ export interface JoinOptions {
   readonly version: string;
   /** False with an external etcd, where servers are not Raft members and their number is unlimited. */
   readonly hasMembers: boolean;
-  readonly votersMax: number;
+  readonly maxVoters: number;
   readonly sha256Hex: (text: string) => string;
   /** Reports whether the token with this hash was deleted, although a restore may have brought its record back. */
   readonly isRevoked?: (secretSha256: string) => boolean;
@@ -99,12 +99,15 @@ export class JoinService {
     this.#options = options;
   }
 
-  /** The caller must have verified `request.proof`. `seenAs` is the request's source address. */
-  async join(request: JoinRequest, seenAs = request.node.address): Promise<JoinAnswer> {
+  /** The caller must have verified `request.proof`. `observedAddress` is the request's source address. */
+  async join(request: JoinRequest, observedAddress = request.node.address): Promise<JoinAnswer> {
     const { role } = await this.#checkToken(request);
     this.#checkRequest(request);
     await this.#refuseDuringRotation();
-    const isNear = role !== "server" || request.node.wants === "worker" || (await this.#isNear(request.node, seenAs));
+    const isNear =
+      role !== "server" ||
+      request.node.requestedRole === "worker" ||
+      (await this.#isNear(request.node, observedAddress));
     const record = await this.#admit(request, { isNear });
     const { clusterId, settings } = this.#options;
     const records = await this.#records();
@@ -112,8 +115,17 @@ export class JoinService {
     const files = await this.#options.files(record);
     // Checked again, so that the files cannot hold the keys of a rotation that began in the meantime.
     await this.#refuseDuringRotation();
-    const awaitsPeering = (record.awaitsPeering && this.#needsServer(records, record.wants)) || undefined;
-    return { role: record.role, clusterId, memberId: record.memberId, settings, servers, files, seenAs, awaitsPeering };
+    const awaitsPeering = (record.awaitsPeering && this.#needsServer(records, record.requestedRole)) || undefined;
+    return {
+      role: record.role,
+      clusterId,
+      memberId: record.memberId,
+      settings,
+      servers,
+      files,
+      observedAddress,
+      awaitsPeering,
+    };
   }
 
   /**
@@ -121,25 +133,28 @@ export class JoinService {
    * leader promotes it once connectivity is verified. Otherwise a new server could wait indefinitely for Raft members
    * that cannot reach it.
    */
-  async #isNear({ address, dialled, peerAddress }: JoinRequest["node"], seenAs: string): Promise<boolean> {
-    if (!this.#options.hasMembers || isLoopbackIp(seenAs)) return true;
-    if (dialled === undefined) return false;
+  async #isNear(
+    { address, dialedAddress, peerAddress }: JoinRequest["node"],
+    observedAddress: string,
+  ): Promise<boolean> {
+    if (!this.#options.hasMembers || isLoopbackIp(observedAddress)) return true;
+    if (dialedAddress === undefined) return false;
     const servers = (await this.#records()).filter(({ role }) => role === "server");
     // NAT is only expected with IPv4. An IPv6 or dual-stack machine has several addresses anyway.
     const mayBeSame = (a: string, b: string): boolean => a === b || [a, b].some((each) => familyOf(each) === "IPv6");
     const { endpoint: floating } = (await readApiAddress(this.#options.storage, true)).record;
     const isOfServer =
-      dialled === floating?.address ||
-      servers.some((each) => mayBeSame(each.address, dialled) || each.endpoint === dialled);
+      dialedAddress === floating?.address ||
+      servers.some((each) => mayBeSame(each.address, dialedAddress) || each.endpoint === dialedAddress);
     const mayHaveSites = servers.length > 1 && servers.some(({ externalAddresses }) => externalAddresses !== undefined);
-    return mayBeSame(seenAs, address) && isOfServer && !mayHaveSites && this.#options.answersAt(peerAddress);
+    return mayBeSame(observedAddress, address) && isOfServer && !mayHaveSites && this.#options.answersAt(peerAddress);
   }
 
   /** Tells a node whether it can start with its existing data directory. */
   async membership({ name, role, memberId, proofs }: MembershipRequest): Promise<Membership> {
     const records = await this.#records();
     const record = records.find((each) => each.name === name);
-    if (!(await this.#isOwnerOf(name, record, { text: membershipText(name), proofs }))) return { type: "stranger" };
+    if (!(await this.#isOwnerOf(name, record, { text: membershipText(name), proofs }))) return { type: "unknown" };
     // A worker may not know yet that it has been promoted to server.
     const isSame =
       role === "worker" ? record?.keys !== undefined : record?.role === role && record.memberId === memberId;
@@ -276,9 +291,9 @@ export class JoinService {
   ): JoinRecord {
     const { tokenRole, others, isNear } = facts;
     const { world, hasMembers } = this.#options;
-    const { name, wants, address, apiPort, zone } = node;
-    const isEligible = tokenRole === "server" && wants !== "worker";
-    const role = isEligible && isNear && this.#needsServer(others, wants) ? "server" : "worker";
+    const { name, requestedRole, address, apiPort, zone } = node;
+    const isEligible = tokenRole === "server" && requestedRole !== "worker";
+    const role = isEligible && isNear && this.#needsServer(others, requestedRole) ? "server" : "worker";
     const memberId = role === "server" && hasMembers ? randomId(world.random) : 0;
     const peerAddress = isEligible && hasMembers ? node.peerAddress : "";
     // A server fills in `endpoint` and `etcdAddress` itself when its pod network runs.
@@ -286,7 +301,7 @@ export class JoinService {
     return {
       name,
       role,
-      wants,
+      requestedRole,
       memberId,
       peerAddress,
       ...reachableAt,
@@ -296,9 +311,9 @@ export class JoinService {
     };
   }
 
-  #needsServer(others: readonly NodeRecord[], wants: NodeRecord["wants"]): boolean {
-    if (!this.#options.hasMembers || wants !== "auto") return true;
-    return others.filter(({ role }) => role === "server").length < serversWanted(this.#options.votersMax);
+  #needsServer(others: readonly NodeRecord[], requestedRole: NodeRecord["requestedRole"]): boolean {
+    if (!this.#options.hasMembers || requestedRole !== "auto") return true;
+    return others.filter(({ role }) => role === "server").length < serversWanted(this.#options.maxVoters);
   }
 
   async #records(): Promise<readonly NodeRecord[]> {

@@ -6,7 +6,7 @@ const server = (memberId: number, more: Partial<ServerState> = {}): ServerState 
   memberId,
   address: `10.0.0.${memberId}:2380`,
   zone: "",
-  wants: "auto",
+  requestedRole: "auto",
   silentMs: 0,
   isCaughtUp: true,
   ...more,
@@ -23,7 +23,7 @@ const input = (
   learners,
   addresses: Object.fromEntries(servers.map(({ memberId, address }) => [memberId, address])),
   self: voters[0]!,
-  votersMax: 5,
+  maxVoters: 5,
   replaceAfterMs: 60_000,
   ...more,
 });
@@ -68,12 +68,12 @@ describe("growing", () => {
       server(4, { zone: "c" }),
     ];
     expect(next(input(zoned, [1], [2, 3, 4]))).toBe("1,3,4|2: promoting members 3, 4 to voter");
-    const eager = [server(1), server(2), server(3), server(4, { wants: "voter" })];
+    const eager = [server(1), server(2), server(3), server(4, { requestedRole: "voter" })];
     expect(next(input(eager, [1], [2, 3, 4]))).toBe("1,2,4|3: promoting members 4, 2 to voter");
     expect(next(input(eager, [1, 2, 3], [4]))).toBe("1,3,4|2: member 4 asked to vote");
   });
   test("a server that wants to be a learner does not vote", () => {
-    const shy = [server(1), server(2), server(3, { wants: "learner" })];
+    const shy = [server(1), server(2), server(3, { requestedRole: "learner" })];
     expect(next(input(shy, [1], [2, 3]))).toBe("nothing");
     expect(next(input(shy, [1, 2, 3]))).toBe("1|2,3: member 3 is configured as a learner");
     expect(next(input([...shy, server(4)], [1, 2, 3], [4]))).toBe("1,2,4|3: member 3 is configured as a learner");
@@ -138,7 +138,7 @@ test("random changes: each step keeps a live majority, and planning terminates",
       const isJoining = random() < 0.5 || servers.length < 2;
       if (isJoining)
         servers.push(
-          server(nextId++, { zone: pick("a", "b", "c"), wants: pick("auto", "voter", "promoted", "learner") }),
+          server(nextId++, { zone: pick("a", "b", "c"), requestedRole: pick("auto", "voter", "promoted", "learner") }),
         );
       else if (random() < 0.4)
         servers = servers.filter(({ memberId }) => memberId === 1 || memberId !== pick(...servers).memberId);
@@ -168,9 +168,9 @@ test("random changes: each step keeps a live majority, and planning terminates",
 describe("with at most three voters", () => {
   const dead = { silentMs: 60_000 };
   const silent = { silentMs: 4_000 };
-  const voter = { wants: "voter" } as const;
-  const promoted = { wants: "promoted" } as const;
-  const learner = { wants: "learner" } as const;
+  const voter = { requestedRole: "voter" } as const;
+  const promoted = { requestedRole: "promoted" } as const;
+  const learner = { requestedRole: "learner" } as const;
 
   // Each row has the states of the servers 1, 2 and so on, the voters, the learners, and the next step.
   test.each<[string, Partial<ServerState>[], number[], number[], string]>([
@@ -218,7 +218,7 @@ describe("with at most three voters", () => {
     ["a new learner joins the others", [{}, {}, {}], [1], [2], "1|2,3"],
   ])("%s", (_title, states, voters, learners, step) => {
     const servers = states.map((state, at) => server(at + 1, state));
-    expect(next(input(servers, voters, learners, { votersMax: 3 }))).toStartWith(step);
+    expect(next(input(servers, voters, learners, { maxVoters: 3 }))).toStartWith(step);
   });
 });
 

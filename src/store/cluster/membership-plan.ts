@@ -4,7 +4,7 @@
  * - 1 server: 1 voter
  * - 2 servers: 1 voter and 1 learner, because two voters lose quorum when either fails
  * - 3 or 4 servers: 3 voters
- * - 5 or more: 5 voters, or `votersMax`
+ * - 5 or more: 5 voters, or `maxVoters`
  *
  * Dead servers still count, so that restarts do not change the number of voters. A dead voter is replaced when a
  * learner is available. It is never just removed, because the cluster may still need its vote. No step changes the
@@ -15,7 +15,7 @@ export interface ServerState {
   readonly memberId: number;
   readonly address: string;
   readonly zone: string;
-  readonly wants: "auto" | "voter" | "promoted" | "learner";
+  readonly requestedRole: "auto" | "voter" | "promoted" | "learner";
   /** Time since the server last responded, or 0 while it is responsive. */
   readonly silentMs: number;
   /** Whether the server has replicated nearly all of the log. */
@@ -31,7 +31,7 @@ export interface MembershipInput {
   readonly addresses: Readonly<Record<number, string>>;
   /** Member ID of the leader, which runs the planner. */
   readonly self: number;
-  readonly votersMax: number;
+  readonly maxVoters: number;
   /** A voter that is unresponsive for longer is replaced if a learner is available. */
   readonly replaceAfterMs: number;
 }
@@ -51,8 +51,8 @@ const aliveMs = 3_000;
 export const entriesBehindMax = 1_000;
 
 /** Returns how many of the servers should vote. The number is always odd. */
-export function votersWanted(servers: number, votersMax: number): number {
-  const most = Math.min(servers, votersMax);
+export function votersWanted(servers: number, maxVoters: number): number {
+  const most = Math.min(servers, maxVoters);
   return most % 2 === 0 ? Math.max(1, most - 1) : most;
 }
 
@@ -136,7 +136,7 @@ function replaceSilentVoter(input: MembershipInput): Change | undefined {
 
 /** A server whose record says `learner` must not vote. */
 function demoteUnwillingVoters(input: MembershipInput): Change | undefined {
-  const unwilling = input.voters.filter((id) => stateOf(input.servers, id)?.wants === "learner");
+  const unwilling = input.voters.filter((id) => stateOf(input.servers, id)?.requestedRole === "learner");
   const voters = votersWithout(input, unwilling);
   return voters && withVoters(input, voters, `member ${unwilling.join(", ")} is configured as a learner`);
 }
@@ -153,7 +153,7 @@ function addVoters(input: MembershipInput): Change | undefined {
 function removeSurplusVoters(input: MembershipInput): Change | undefined {
   const needed = votersNeeded(input);
   // A retiring voter that is still here is needed for the quorum.
-  const isRetiring = (id: number): boolean => (stateOf(input.servers, id)?.wants ?? "learner") === "learner";
+  const isRetiring = (id: number): boolean => (stateOf(input.servers, id)?.requestedRole ?? "learner") === "learner";
   if (input.voters.length <= needed || input.voters.some(isRetiring)) return undefined;
   const voters = inDemotionOrder(input, input.voters).slice(-needed);
   return withVoters(input, voters, `${needed} ${needed === 1 ? "voter is" : "voters are"} enough`);
@@ -161,22 +161,26 @@ function removeSurplusVoters(input: MembershipInput): Change | undefined {
 
 /** A learner that an administrator promoted replaces any other voter, even the only one. */
 function preferPromoted(input: MembershipInput): Change | undefined {
-  return swapVoter(input, "promoted", ({ wants }) => wants !== "promoted");
+  return swapVoter(input, "promoted", ({ requestedRole }) => requestedRole !== "promoted");
 }
 
 /** A learner that asked to vote replaces a follower that did not. A join never moves the leadership. */
 function preferVolunteer(input: MembershipInput): Change | undefined {
-  return swapVoter(input, "voter", ({ memberId, wants }) => wants === "auto" && memberId !== input.self);
+  return swapVoter(
+    input,
+    "voter",
+    ({ memberId, requestedRole }) => requestedRole === "auto" && memberId !== input.self,
+  );
 }
 
 function swapVoter(
   input: MembershipInput,
-  wanted: ServerState["wants"],
+  wanted: ServerState["requestedRole"],
   mayYield: (voter: ServerState) => boolean,
 ): Change | undefined {
   const { servers, voters } = input;
   if (voters.length !== votersNeeded(input)) return undefined;
-  const volunteer = candidates(input).find(({ wants }) => wants === wanted)?.memberId;
+  const volunteer = candidates(input).find(({ requestedRole }) => requestedRole === wanted)?.memberId;
   const replaced = inDemotionOrder(input, voters).find((id) => stateOf(servers.filter(mayYield), id));
   if (volunteer === undefined || replaced === undefined) return undefined;
   return withVoters(input, [...without(voters, replaced), volunteer], `member ${volunteer} asked to vote`);
@@ -223,20 +227,24 @@ function hasLiveQuorum({ servers }: MembershipInput, voters: readonly number[]):
   return servers.filter((server) => voters.includes(server.memberId) && isAlive(server)).length > voters.length / 2;
 }
 
-const isVolunteer = ({ wants }: ServerState): boolean => wants === "voter" || wants === "promoted";
+const isVolunteer = ({ requestedRole }: ServerState): boolean =>
+  requestedRole === "voter" || requestedRole === "promoted";
 
 export const isAlive = ({ silentMs }: ServerState): boolean => silentMs <= aliveMs;
 
-function votersNeeded({ servers, votersMax }: MembershipInput): number {
-  const mayVote = servers.filter(({ wants }) => wants !== "learner").length;
-  return votersWanted(Math.max(1, mayVote), votersMax);
+function votersNeeded({ servers, maxVoters }: MembershipInput): number {
+  const mayVote = servers.filter(({ requestedRole }) => requestedRole !== "learner").length;
+  return votersWanted(Math.max(1, mayVote), maxVoters);
 }
 
 /** Returns the learners that are ready for promotion. */
 function candidates({ servers, learners }: MembershipInput): readonly ServerState[] {
   return servers
     .filter(isAlive)
-    .filter(({ memberId, isCaughtUp, wants }) => learners.includes(memberId) && isCaughtUp && wants !== "learner");
+    .filter(
+      ({ memberId, isCaughtUp, requestedRole }) =>
+        learners.includes(memberId) && isCaughtUp && requestedRole !== "learner",
+    );
 }
 
 /**

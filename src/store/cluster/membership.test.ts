@@ -21,7 +21,7 @@ async function start() {
     storage,
     leaderKey: { key: "leader", modRevision: 1 },
     member: undefined,
-    votersMax: 3,
+    maxVoters: 3,
     replaceAfterMs: 60_000,
     stateOfWorker: async () => ({ isReady: true, peers: [] }),
     publish(servers) {
@@ -82,7 +82,7 @@ async function setUpLeader(records: readonly NodeRecord[], voters = [[1]]) {
     storage,
     leaderKey: await electLeader(storage),
     member: { status, changeMembership },
-    votersMax: 3,
+    maxVoters: 3,
     replaceAfterMs: 10_000,
     stateOfWorker,
     publish: async (servers) => void published.push(servers.map(({ name }) => name).join()),
@@ -119,7 +119,11 @@ describe("the Raft membership", () => {
   });
 
   test("follows the roles that the records request", async () => {
-    const records = [serverRecord(2, { wants: "worker" }), serverRecord(3), serverRecord(4, { wants: "voter" })];
+    const records = [
+      serverRecord(2, { requestedRole: "worker" }),
+      serverRecord(3),
+      serverRecord(4, { requestedRole: "voter" }),
+    ];
     const { reconciler, membersAfter } = await setUpLeader(records, [[1, 2, 3]]);
     await reconciler.start();
     expect(await membersAfter(2_000)).toBe("1,3,4|2");

@@ -39,7 +39,7 @@ export interface MembershipReconcilerOptions {
   readonly stateOfWorker: (name: string) => Promise<WorkerState>;
   /** Undefined with an external etcd, which manages its own membership. */
   readonly member: LeadingMember | undefined;
-  readonly votersMax: number;
+  readonly maxVoters: number;
   readonly replaceAfterMs: number;
   /**
    * Called whenever the set of responsive servers changes, with the servers sorted by name, including this one. Calls
@@ -182,7 +182,7 @@ export class MembershipReconciler {
         memberId: record.memberId,
         address: record.peerAddress,
         zone: record.zone,
-        wants: record.wants === "worker" ? "auto" : record.wants,
+        requestedRole: record.requestedRole === "worker" ? "auto" : record.requestedRole,
         silentMs: isSelf || lastActiveMs === undefined ? 0 : nowMs - lastActiveMs,
         isCaughtUp: isSelf || (matches.get(record.memberId) ?? -entriesBehindMax) > committedIndex - entriesBehindMax,
       };
@@ -214,7 +214,7 @@ export class MembershipReconciler {
   }
 
   #plan(servers: readonly ServerState[]): MembershipStep | undefined {
-    const { member: leader, votersMax, replaceAfterMs, world } = this.#options;
+    const { member: leader, maxVoters, replaceAfterMs, world } = this.#options;
     if (leader === undefined) return undefined;
     const { configuration, memberId } = leader.status();
     if (configuration.voters.length > 1) return undefined;
@@ -224,7 +224,7 @@ export class MembershipReconciler {
       learners: configuration.learners,
       addresses: configuration.addresses ?? {},
       self: memberId,
-      votersMax,
+      maxVoters,
       replaceAfterMs,
     });
     const memberCount = configuration.voters.flat().length + configuration.learners.length;
@@ -237,11 +237,11 @@ export class MembershipReconciler {
    * a server.
    */
   #promoteWorker(servers: readonly ServerState[]): void {
-    const { member: leader, votersMax, replaceAfterMs, world } = this.#options;
+    const { member: leader, maxVoters, replaceAfterMs, world } = this.#options;
     if (leader === undefined || this.#promotion !== undefined) return;
     const dead = new Set(servers.filter((each) => each.silentMs >= replaceAfterMs).map((each) => each.memberId));
     const nodes = [...this.#records.values()];
-    const workers = workersToPromote({ nodes, isDead: (memberId) => dead.has(memberId), votersMax });
+    const workers = workersToPromote({ nodes, isDead: (memberId) => dead.has(memberId), maxVoters });
     this.#hasCandidates = workers.length > 0;
     if (workers.length === 0 || world.clock.monotonicMs() < this.#promotionDueMs) return;
     const living = nodes

@@ -7,7 +7,7 @@ import { type NodeRecord, putNode } from "./records.ts";
 const server = (name: string): NodeRecord => ({
   name,
   role: "server",
-  wants: "auto",
+  requestedRole: "auto",
   memberId: 1,
   peerAddress: "",
   address: "",

@@ -17,7 +17,7 @@ const probeTargetSchema = v.object({
    * If set, the [server, address] pairs for servers that can reach the node directly. Other servers use its reverse
    * tunnels.
    */
-  reachedAt: v.optional(v.array(v.tuple([v.string(), v.string()]))),
+  reachableAddress: v.optional(v.array(v.tuple([v.string(), v.string()]))),
 });
 export type ProbeTarget = Infer<typeof probeTargetSchema>;
 

@@ -5,7 +5,7 @@ import type { NodeRecord } from "./records.ts";
 const node = (name: string, more: Partial<NodeRecord>): NodeRecord => ({
   name,
   role: "worker",
-  wants: "auto",
+  requestedRole: "auto",
   memberId: 0,
   peerAddress: `${name}:2380`,
   address: name,
@@ -17,8 +17,8 @@ const node = (name: string, more: Partial<NodeRecord>): NodeRecord => ({
   ...more,
 });
 const server = (memberId: number, zone = ""): NodeRecord => node(`s${memberId}`, { role: "server", memberId, zone });
-const chosen = (nodes: readonly NodeRecord[], dead: readonly number[], votersMax = 3): string =>
-  workersToPromote({ nodes, isDead: (id) => dead.includes(id), votersMax })
+const chosen = (nodes: readonly NodeRecord[], dead: readonly number[], maxVoters = 3): string =>
+  workersToPromote({ nodes, isDead: (id) => dead.includes(id), maxVoters })
     .map(({ name }) => name)
     .join(" ");
 
@@ -59,7 +59,7 @@ test("a worker that requested to vote is promoted even if there are enough serve
     server(1),
     server(2),
     node("a", { awaitsPeering: true }),
-    node("b", { awaitsPeering: true, wants: "voter" }),
+    node("b", { awaitsPeering: true, requestedRole: "voter" }),
   ];
   expect(chosen(nodes, [], 1)).toBe("b");
 });

@@ -3,28 +3,28 @@ import type { NodeRecord } from "./records.ts";
 
 export interface PromotionInput {
   readonly nodes: readonly NodeRecord[];
-  /** Reports whether the server with this member ID has been unresponsive for `--replace-after`. */
+  /** Reports whether the server with this member ID has been unresponsive for `--replace-voter-after`. */
   readonly isDead: (memberId: number) => boolean;
-  readonly votersMax: number;
+  readonly maxVoters: number;
 }
 
 /** Returns the target number of servers: all voters plus one learner, which can replace a dead voter immediately. */
-export function serversWanted(votersMax: number): number {
-  return votersMax + 1;
+export function serversWanted(maxVoters: number): number {
+  return maxVoters + 1;
 }
 
 /**
  * Returns the workers that can be promoted, best first. If there are enough servers, only workers with `--role voter`
  * qualify. A promoted worker counts as a server immediately, so only one worker is promoted at a time. If that worker
- * never starts as a server, it counts as a dead server after `--replace-after`.
+ * never starts as a server, it counts as a dead server after `--replace-voter-after`.
  */
-export function workersToPromote({ nodes, isDead, votersMax }: PromotionInput): readonly NodeRecord[] {
+export function workersToPromote({ nodes, isDead, maxVoters }: PromotionInput): readonly NodeRecord[] {
   const living = nodes.filter(({ role, memberId }) => role === "server" && !isDead(memberId));
-  const hasEnough = living.length >= serversWanted(votersMax);
+  const hasEnough = living.length >= serversWanted(maxVoters);
   const inZone = (zone: string): number => living.filter((server) => server.zone === zone).length;
   return nodes
     .filter(({ role, isEligible, peerAddress }) => role === "worker" && isEligible && peerAddress !== "")
-    .filter(({ wants, awaitsPeering }) => !hasEnough || (wants === "voter" && awaitsPeering))
+    .filter(({ requestedRole, awaitsPeering }) => !hasEnough || (requestedRole === "voter" && awaitsPeering))
     .sort((left, right) => inZone(left.zone) - inZone(right.zone) || (left.name < right.name ? -1 : 1));
 }
 

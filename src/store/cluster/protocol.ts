@@ -90,7 +90,7 @@ export const joinRequestSchema = v.object({
   nowMs: v.number(),
   node: v.object({
     name: v.pipe(shortText, v.regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/)),
-    wants: v.picklist(["auto", "voter", "worker"]),
+    requestedRole: v.picklist(["auto", "voter", "worker"]),
     address: shortText,
     apiPort: v.pipe(v.number(), v.integer()),
     zone: shortText,
@@ -99,7 +99,7 @@ export const joinRequestSchema = v.object({
     /**
      * The IP address that the node sent this request to. Absent if only an HTTP proxy can resolve the server's name.
      */
-    dialled: v.optional(shortText),
+    dialedAddress: v.optional(shortText),
     /** The pod network that the node's flags require. Absent if the node accepts the cluster's. */
     podNetwork: v.optional(v.picklist(["built-in", "cni"])),
   }),
@@ -147,7 +147,7 @@ export const membershipSchema = v.variant("type", [
     servers: v.array(serverAddressSchema),
     claim: v.optional(v.picklist(["free", "contested", "refused"])),
   }),
-  v.object({ type: v.picklist(["former", "stranger"]) }),
+  v.object({ type: v.picklist(["former", "unknown"]) }),
 ]);
 export type Membership = Infer<typeof membershipSchema>;
 
@@ -201,7 +201,7 @@ export const joinAnswerSchema = v.object({
   /** Comma-separated pod CIDRs of the existing Node with this name, if there is one. */
   nodePodCidr: v.optional(v.string()),
   /** The request's source address. */
-  seenAs: v.optional(v.string()),
+  observedAddress: v.optional(v.string()),
   /** Set if the node will be promoted to server once connectivity with all servers is verified in both directions. */
   awaitsPeering: v.optional(v.literal(true)),
 });

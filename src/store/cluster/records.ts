@@ -21,7 +21,7 @@ export const nodeRecordSchema = v.object({
    * The node's `--role`, where a `voter` is preferred for promotion. `agent member` overrides it with `promoted`, which
    * votes whenever possible, or `learner`, which never votes.
    */
-  wants: v.picklist(["auto", "voter", "worker", "promoted", "learner"]),
+  requestedRole: v.picklist(["auto", "voter", "worker", "promoted", "learner"]),
   /** The server's Raft member ID. 0 for workers and with an external etcd. */
   memberId: v.number(),
   /** `host:port` of the Raft peer listener of a server or promotable worker. Otherwise empty. */
@@ -96,8 +96,8 @@ export async function putNode(storage: Storage, record: NodeRecord): Promise<voi
 export async function registerServer(storage: Storage, record: NodeRecord): Promise<void> {
   const stored = await readNode(storage, record.name);
   const isAssigned =
-    stored?.memberId === record.memberId && (stored.wants === "promoted" || stored.wants === "learner");
-  await putNode(storage, isAssigned ? { ...record, wants: stored.wants } : record);
+    stored?.memberId === record.memberId && (stored.requestedRole === "promoted" || stored.requestedRole === "learner");
+  await putNode(storage, isAssigned ? { ...record, requestedRole: stored.requestedRole } : record);
 }
 
 /** Compare-and-swap. Returns false if the stored record no longer equals `record`. */

@@ -15,7 +15,7 @@ const kv = (key: string, value: unknown = {}): KeyValue => ({
 });
 const keys = { kubelet: "key", "kubelet-server": "", proxy: "", dns: "" };
 const addresses = { address: "", peerAddress: "", endpoint: "", etcdAddress: "", apiPort: 6443 };
-const defaults = { ...addresses, wants: "auto", memberId: 0, zone: "", isEligible: false };
+const defaults = { ...addresses, requestedRole: "auto", memberId: 0, zone: "", isEligible: false };
 const record = (name: string, fields: object) => kv(nodeKey(name), { name, ...defaults, ...fields });
 const kvs = [
   record("self", { role: "server", nodeKey: "own" }),
@@ -68,7 +68,7 @@ test.each([
     id: "",
     phase,
     startedMs: 0,
-    phaseMs: 0,
+    phaseStartedMs: 0,
     stalePods: [],
     completedSteps: ["backups"],
   });

@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { type NamedServer, planRoleChange, type RaftRole } from "./role-change-plan.ts";
 
 const down = { silentMs: 10_000 };
-const demoted = { wants: "learner" } as const;
-const promoted = { wants: "promoted" } as const;
+const demoted = { requestedRole: "learner" } as const;
+const promoted = { requestedRole: "promoted" } as const;
 
 // Each row has the states of m1, m2 and so on, the voters, the role that m1 should get, and the plan.
 test.each<[string, Partial<NamedServer>[], number[], RaftRole, string]>([
@@ -23,10 +23,10 @@ test.each<[string, Partial<NamedServer>[], number[], RaftRole, string]>([
 ])("%s", (_title, states, voters, role, expected) => {
   const servers = states.map((state, at): NamedServer => {
     const identity = { name: `m${at + 1}`, memberId: at + 1, address: "", zone: "" };
-    return { ...identity, wants: "auto", silentMs: 0, isCaughtUp: true, ...state };
+    return { ...identity, requestedRole: "auto", silentMs: 0, isCaughtUp: true, ...state };
   });
   const learners = servers.map(({ memberId }) => memberId).filter((id) => !voters.includes(id));
-  const live = { servers, voters, learners, addresses: {}, self: voters[0]!, votersMax: 5, replaceAfterMs: Infinity };
+  const live = { servers, voters, learners, addresses: {}, self: voters[0]!, maxVoters: 5, replaceAfterMs: Infinity };
   const plan = planRoleChange(live, servers[0]!, role);
   if ("refusal" in plan) expect(plan.refusal).toContain(expected);
   else expect(Array.from(plan.preferences, (entry) => entry.join("=")).join(" ")).toBe(expected);

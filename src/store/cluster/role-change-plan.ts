@@ -14,8 +14,8 @@ export interface LiveMembership extends MembershipInput {
   readonly servers: readonly NamedServer[];
 }
 
-/** The new value of `wants` in the servers' records, by member ID. */
-type Preferences = ReadonlyMap<number, ServerState["wants"]>;
+/** The new value of `requestedRole` in the servers' records, by member ID. */
+type Preferences = ReadonlyMap<number, ServerState["requestedRole"]>;
 
 /** A refusal gives its cause and its remedy. */
 export type RoleChangePlan = { readonly preferences: Preferences } | { readonly refusal: string };
@@ -41,7 +41,7 @@ function planPromotion(live: LiveMembership, { name, memberId }: NamedServer): R
 function planDemotion(live: LiveMembership, { name, memberId }: NamedServer): RoleChangePlan {
   const others = live.servers.filter((each) => each.memberId !== memberId);
   if (others.length === 0) return { refusal: onlyServerRefusal(name) };
-  if (others.every(({ wants }) => wants === "learner")) {
+  if (others.every(({ requestedRole }) => requestedRole === "learner")) {
     const successor = others.find(isAlive) ?? others[0]!;
     return { refusal: `all servers except ${name} are demoted; first run "agent member promote ${successor.name}"` };
   }
@@ -55,7 +55,10 @@ export const onlyServerRefusal = (name: string): string =>
 
 /** Returns the voters after the leader has made all changes that it can. */
 function predictVoters(live: LiveMembership, preferences: Preferences): readonly number[] {
-  const servers = live.servers.map((each) => ({ ...each, wants: preferences.get(each.memberId) ?? each.wants }));
+  const servers = live.servers.map((each) => ({
+    ...each,
+    requestedRole: preferences.get(each.memberId) ?? each.requestedRole,
+  }));
   let state: MembershipInput = { ...live, servers };
   for (let step = planMembership(state); step !== undefined; step = planMembership(state)) {
     state = { ...state, ...step };

@@ -30,7 +30,7 @@ export interface RoleChangerOptions {
   readonly world: Pick<World, "clock">;
   readonly storage: Storage;
   readonly member: ObservingMember;
-  readonly votersMax: number;
+  readonly maxVoters: number;
 }
 
 /** `Refused` means that nothing has changed. After `Unfinished`, repeating the request completes it. */
@@ -100,7 +100,7 @@ export class RoleChanger {
       const { records, unchanged } = await this.#readServers();
       const record = records.find((each) => each.memberId === memberId);
       if (record === undefined) return true;
-      if (record.wants !== "learner") throw unfinished(`${name} was promoted again before it could be removed`);
+      if (record.requestedRole !== "learner") throw unfinished(`${name} was promoted again before it could be removed`);
       if (!(await this.#isCommitted((voters) => !voters.includes(memberId)))) return false;
       const success = [{ type: "delete", key: nodeKey(name) } as const, ...alongWith];
       return (await storage.txn({ compare: unchanged, success, failure: [] })).succeeded;
@@ -128,9 +128,9 @@ export class RoleChanger {
     const plan = planRoleChange(live, server, role);
     if ("refusal" in plan) throw new RoleChangeError("Refused", plan.refusal);
     const success = records.flatMap((record) => {
-      const wants = plan.preferences.get(record.memberId) ?? record.wants;
-      const value = encodeRecord({ ...record, wants });
-      return wants === record.wants ? [] : [{ type: "put", key: nodeKey(record.name), value } as const];
+      const requestedRole = plan.preferences.get(record.memberId) ?? record.requestedRole;
+      const value = encodeRecord({ ...record, requestedRole });
+      return requestedRole === record.requestedRole ? [] : [{ type: "put", key: nodeKey(record.name), value } as const];
     });
     return { compare: unchanged, success, failure: [] };
   }
@@ -149,7 +149,7 @@ export class RoleChanger {
 
   /** A server is alive if it acknowledges a new log entry, or if its disk is slow but it keeps answering heartbeats. */
   async #probe(records: readonly NodeRecord[]): Promise<LiveMembership | undefined> {
-    const { world, member, votersMax } = this.#options;
+    const { world, member, maxVoters } = this.#options;
     const { committed: indexBefore } = await member.followers();
     const { term } = member.status();
     await this.#barrier();
@@ -163,13 +163,20 @@ export class RoleChanger {
       if (!haveAcknowledged && world.clock.monotonicMs() < endMs) continue;
       const servers = records.map((record): NamedServer => {
         const { match = 0, isActive = false } = progressOf(record) ?? {};
-        const { name, memberId, zone, peerAddress: address, wants } = record;
+        const { name, memberId, zone, peerAddress: address, requestedRole } = record;
         const state = { silentMs: isActive ? 0 : Number.MAX_VALUE, isCaughtUp: match > indexBefore - entriesBehindMax };
-        return { name, memberId, zone, address, wants: wants === "worker" ? "auto" : wants, ...state };
+        return {
+          name,
+          memberId,
+          zone,
+          address,
+          requestedRole: requestedRole === "worker" ? "auto" : requestedRole,
+          ...state,
+        };
       });
       const { voters, learners, addresses = {} } = configuration;
       // Do not count on the replacement of a dead voter, which may be minutes away.
-      return { servers, voters: voters[0] ?? [], learners, addresses, self, votersMax, replaceAfterMs: Infinity };
+      return { servers, voters: voters[0] ?? [], learners, addresses, self, maxVoters, replaceAfterMs: Infinity };
     }
   }
 

@@ -29,7 +29,7 @@ export function planRotation(of: {
   readonly phase?: CredentialRotation["phase"] | undefined;
 }): RotationPlan {
   const { record, nodes, certificates, nowMs, phase } = of;
-  const { step, stepMs, overlapMs, without } = record.replacement;
+  const { step, stepStartedMs, overlapMs, without } = record.replacement;
   const waitingFor = nodes
     .filter(({ role }) => role === "server" || ofWorkers.has(record.name))
     .filter(({ name }) => !without.includes(name))
@@ -45,7 +45,7 @@ export function planRotation(of: {
   // New tokens must not be readable with the old certificates, and old tokens must work until pods have new ones.
   const isHeld =
     record.name === "service-account" && (phase === "authorities" || (phase === "tokens" && step === "sign"));
-  const isOver = !isHeld && waitingFor.length === 0 && nowMs - stepMs >= lastsMs;
+  const isOver = !isHeld && waitingFor.length === 0 && nowMs - stepStartedMs >= lastsMs;
   // The token key signs no serving certificates.
   const next = record.name === "service-account" && step === "sign" ? "remove" : following[step];
   return { next: isOver ? next : undefined, waitingFor };
@@ -64,7 +64,7 @@ function hasFollowed(
     case "trust":
       return true;
     case "sign":
-      return next.isSigning && own.filter(({ isPublished }) => !isPublished).every(isSignedByNext);
+      return next.signing && own.filter(({ isPublished }) => !isPublished).every(isSignedByNext);
     case "serve":
       return own.every(isSignedByNext);
     case "remove":

@@ -4,7 +4,7 @@ import type { ServerAddress } from "./protocol.ts";
 type Endpoint = Pick<ServerAddress, "address" | "port">;
 
 /** Returns the server entry with this endpoint as its address, keeping the server's own address in `advertised`. */
-export function reachedAt({ advertised, ...server }: ServerAddress, { address, port }: Endpoint): ServerAddress {
+export function reachableAddress({ advertised, ...server }: ServerAddress, { address, port }: Endpoint): ServerAddress {
   const own = advertised ?? { address: server.address, port: server.port };
   const isOwn = own.address === address && own.port === port;
   return { ...server, address, port, ...(!isOwn && { advertised: own }) };
@@ -20,6 +20,6 @@ export function keepReachedAddresses(lists: {
 }): readonly ServerAddress[] {
   return lists.listed.map((server) => {
     const known = lists.known.find(({ name }) => name === server.name);
-    return known?.advertised ? reachedAt(server, known) : server;
+    return known?.advertised ? reachableAddress(server, known) : server;
   });
 }

@@ -37,11 +37,11 @@ export const tokenRecordSchema = v.object({
   expiresMs: v.number(),
   description: v.optional(v.string()),
   /** Maximum number of machines that may join with this token. Unlimited by default. */
-  usesMax: v.optional(v.number()),
+  maxUses: v.optional(v.number()),
   /** Number of machines that have joined. */
   uses: v.optional(v.number()),
   lastUse: v.optional(v.object({ node: v.string(), atMs: v.number() })),
-  /** The machines that have joined, recorded only if `usesMax` is set. Each may retry its request. */
+  /** The machines that have joined, recorded only if `maxUses` is set. Each may retry its request. */
   usedBy: v.optional(v.array(tokenUserSchema)),
 });
 export type TokenRecord = Infer<typeof tokenRecordSchema>;
@@ -91,8 +91,8 @@ export function tokenRefusal(
 
 /** Returns the rejection message for an additional machine, or undefined if the token has uses left. */
 export function usedUpRefusal(record: TokenRecord): string | undefined {
-  const { usesMax = Number.POSITIVE_INFINITY, uses = 0 } = record;
-  if (uses < usesMax) return undefined;
+  const { maxUses = Number.POSITIVE_INFINITY, uses = 0 } = record;
+  if (uses < maxUses) return undefined;
   const by = (record.usedBy ?? []).map(({ node }) => node).join(", ");
   return `the token was used by ${by}; create another with "agent token create" (--uses allows several machines)`;
 }
@@ -101,7 +101,7 @@ export function usedUpRefusal(record: TokenRecord): string | undefined {
 export function withUse(record: TokenRecord, user: TokenUser, nowMs: number): TokenRecord {
   const lastUse = { node: user.node, atMs: nowMs };
   if (hasUsed(record, user)) return { ...record, lastUse };
-  const usedBy = record.usesMax === undefined ? {} : { usedBy: [...(record.usedBy ?? []), user] };
+  const usedBy = record.maxUses === undefined ? {} : { usedBy: [...(record.usedBy ?? []), user] };
   return { ...record, uses: (record.uses ?? 0) + 1, lastUse, ...usedBy };
 }
 

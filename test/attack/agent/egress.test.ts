@@ -118,7 +118,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   test("learns from agent status how to get access", () =>
     eventually("the problem", async () =>
-      (await it.host.agent("status", "-o", "json")).stdout.includes("kubun.dev/auth-for=tenant"),
+      (await it.host.agent("status", "-o", "json")).stdout.includes("kubun.dev/allow-auth-from=tenant"),
     ).then(() => undefined));
 
   test("does not reach a host port through a second address of the node", async () => {

@@ -26,7 +26,7 @@ export function joinRequest(token: string, { node, ...changes }: Changes = {}) {
     ...changes,
     node: {
       name: "stranger",
-      wants: "auto",
+      requestedRole: "auto",
       address: "127.0.0.9",
       apiPort: 6443,
       zone: "",

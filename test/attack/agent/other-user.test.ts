@@ -33,8 +33,8 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
   });
 
   describe("while a node runs", () => {
-    const podLogs = testFolder();
-    const node = new Cluster(["--pod-logs", podLogs]);
+    const podLogsDir = testFolder();
+    const node = new Cluster(["--pod-logs-dir", podLogsDir]);
     let cluster: AttackedCluster;
     let targets: Targets;
     const namesake = { hostUsers: false, securityContext: { runAsUser: user, runAsGroup: user } };
@@ -59,7 +59,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
 
     beforeAll(async () => {
       // Otherwise the directory mode would block nearly every attack.
-      for (const path of [node.dataDirectory, podLogs]) chmodSync(path, 0o755);
+      for (const path of [node.dataDirectory, podLogsDir]) chmodSync(path, 0o755);
       await node.start();
       await buildSelf(node);
       cluster = await AttackedCluster.of(node);
@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       const controlGroup = await controlGroupOf("hello");
       targets = {
         dataDirectory: node.dataDirectory,
-        podLogs,
+        podLogsDir,
         agentPid: node.agent!.pid,
         controlGroup,
         secret,

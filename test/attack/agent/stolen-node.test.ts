@@ -185,7 +185,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   test("has nothing left when another machine replaces it", async () => {
     const node = await joinAs(cluster, token, "replaced");
     expect((await fetchAs(cluster, node, clusterPaths.servers)).status).toBe(200);
-    await joinAs(cluster, await newToken("server"), "replaced", { wants: "worker" });
+    await joinAs(cluster, await newToken("server"), "replaced", { requestedRole: "worker" });
     await cluster.refuses(revoked, () => fetchAs(cluster, node, clusterPaths.servers));
   });
 

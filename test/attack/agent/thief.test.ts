@@ -240,8 +240,8 @@ describe.skipIf(cannotRun(skipReason))("a thief", () => {
     try {
       const command = (name: string) => [agentPath, "rotate-credentials", "--yes", "-o", "json", ...local(name)];
       const first = Bun.spawn([...machineOf("m1").inside(command("m1"))], { stdout: "ignore", stderr: "ignore" });
-      const isSigning = async () => (await agent("certs", "show", "--all")).includes("the new CA is signing");
-      await eventually("the new CAs sign", isSigning, waitMs, 2_000).finally(() => first.kill());
+      const signing = async () => (await agent("certs", "show", "--all")).includes("the new CA is signing");
+      await eventually("the new CAs sign", signing, waitMs, 2_000).finally(() => first.kill());
       // A kubelet could save the new keys to the thief's repository.
       for (const host of Object.values(hosts())) {
         const save = () => send(`https://${host}:10250/backups/save`, forged("pki/kubelet-client-ca.key"), {});

@@ -136,7 +136,7 @@ export async function tryProofs(
       if (renewal.status !== 401) opened.add(`certificates of ${name}`);
       const proofs = [keyProof.create(key, membershipText(name))];
       const membership = await post("membership", { name, role: "worker", memberId: 0, proofs });
-      if (!(await membership.text()).includes("stranger")) opened.add(`membership of ${name}`);
+      if (!(await membership.text()).includes('"unknown"')) opened.add(`membership of ${name}`);
     }
   }
   return [...opened].sort();

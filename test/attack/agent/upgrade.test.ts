@@ -19,7 +19,7 @@ const content = "no program";
 const sha256 = Bun.SHA256.hash(JSON.stringify(content), "hex");
 const sizeBytes = JSON.stringify(content).length;
 const uploadPath = `${upgradeBinaries}/${sha256}?offset=0&size=${sizeBytes}`;
-const request = { binaries: [{ architecture, sha256, sizeBytes }], timeoutMs: 1000, settleMs: 0 };
+const request = { binaries: [{ architecture, sha256, sizeBytes }], timeoutMs: 1000, minHealthyMs: 0 };
 
 describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
   const server = new Cluster(["--node-name", "n1", "--runtime", "simulated", "--disable", "proxy,dns"]);
@@ -91,7 +91,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     const { body } = await ask(server, "POST", upgrade, { ...request, without: ["n1"] });
     expect((await ask(server, "POST", upgrade, request)).code).toBe(409);
     const problem = `\x1b]0;title\x07${"x".repeat(100_000)}`;
-    const report = { id: body.upgrade.id, name: "n1", runs: "old", wants: "new", problem };
+    const report = { id: body.upgrade.id, name: "n1", runningBinary: "old", desiredBinary: "new", problem };
     expect((await fetchAs(cluster, stolen, upgradeReports, { method: "POST", body: { report } })).status).toBe(200);
     await eventually("the upgrade has failed", async () => (await status()).upgrade?.phase === "failed");
     expect((await status()).upgrade!.message).toMatch(/^stolen: {2}\]0;title x{490}; no node was changed$/);

@@ -53,7 +53,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     ["under a name of the API", 400, "is a name of the API server", { node: { name: "kubernetes.default.svc" } }],
     ["under a user's name", 400, "is not a request to join", { node: { name: "system:masters" } }],
     ["without a name", 400, "is not a request to join", { node: { name: "" } }],
-    ["with an unknown role", 400, "is not a request to join", { node: { wants: "leader" as never } }],
+    ["with an unknown role", 400, "is not a request to join", { node: { requestedRole: "leader" as never } }],
     ["with keys that are none", 400, "is not a request to join", { keys: rubbish }],
     ["with the keys of a server", 400, "is not signed by the kubelet key", () => ({ keys: keysOf(first) })],
     ["with a proof for another name", 400, "is not signed by the kubelet key", { proof: "AAAA" }],
@@ -72,7 +72,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   const wrong = () => ({ ...joinRequest(token).body.token, secret: "x".repeat(22) });
 
   test("does not become a server when it asks for a vote", async () => {
-    const { body } = joinRequest(token, { node: { name: "voter", wants: "voter" } });
+    const { body } = joinRequest(token, { node: { name: "voter", requestedRole: "voter" } });
     const answer = joinAnswerFormat.unpack(new Uint8Array(await (await sendJoin(cluster, body)).arrayBuffer()));
     expect([answer.role, answer.memberId]).toEqual(["worker", 0]);
     expect(Object.keys(answer.files).filter((name) => name.endsWith(".key"))).toEqual([]);
@@ -98,7 +98,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       "to decide who votes",
       denied("patch", member("n2")),
       member("n2"),
-      { method: "PATCH", body: { wants: "learner" } },
+      { method: "PATCH", body: { requestedRole: "learner" } },
     ],
     ["rid of another node", denied("delete", member("voter")), member("voter"), { method: "DELETE" }],
     ["the Secrets", denied("list", "secrets"), "/api/v1/secrets", { method: "GET" }],
@@ -175,7 +175,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       proofs: [keyProof.create(stranger.key, membershipText("n2"))],
     };
     const answer = await cluster.fetch(clusterPaths.membership, { method: "POST", body: JSON.stringify(question) });
-    expect(await answer.json()).toEqual({ type: "stranger" });
+    expect(await answer.json()).toEqual({ type: "unknown" });
   });
 
   test("gets no CA keys, even if a server with the same name joins later", async () => {

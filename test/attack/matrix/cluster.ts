@@ -89,7 +89,7 @@ function objectsOfNode(): readonly (readonly [string, object])[] {
     ["/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases", { metadata }],
     ["/apis/storage.k8s.io/v1/csinodes", { metadata, spec: { drivers: [] } }],
     ["/apis/resource.k8s.io/v1/resourceslices", { metadata, spec: { nodeName: "n1", driver: "example.com", pool } }],
-    ["/apis/kubun.dev/v1alpha1/localvolumeinventories", { metadata, spec: { folders: [] } }],
+    ["/apis/kubun.dev/v1alpha1/localvolumeinventories", { metadata, spec: { directories: [] } }],
     ["/apis/kubun.dev/v1alpha1/clusterimages", { metadata, spec: { ...image, nodeName: "n1", nodeRole: "worker" } }],
   ];
 }

@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))("the drill", () => {
     );
     expect([status!.errors, status!.verification!.error]).toEqual([[], undefined]);
     expect(
-      status!.volumes!.map(({ claim, node, copies }) => [claim, node, ...copies.map(({ place }) => place)]),
+      status!.volumes!.map(({ claim, node, copies }) => [claim, node, ...copies.map(({ location }) => location)]),
     ).toEqual([
       [shopClaim, "m4", "node:m1", "node:m2"],
       [wikiClaim, "m3", "node:m1", "node:m2"],
@@ -149,7 +149,7 @@ describe.skipIf(cannotRun(skipReason))("the drill", () => {
     expect(await status()).toMatchObject({ phase: "Succeeded", node: "m3" });
     await allReady();
     await agent("delete", "restores", "--all");
-    expect((await takesOrders(wikiClaim, before.wiki)).folder).not.toBe(old.folder);
+    expect((await takesOrders(wikiClaim, before.wiki)).directory).not.toBe(old.directory);
     expect(ordersIn(pathOf(old))).toBeGreaterThan(before.wiki);
     expect(readdirSync(join(nodes["m3"]!.dataDirectory, "kubelet/snapshots"))).toEqual([]);
   });
@@ -209,14 +209,14 @@ describe.skipIf(cannotRun(skipReason))("the drill", () => {
     await allReady();
     const { wiki } = await counts();
     await agent("backup", "create");
-    const { folder } = await takesOrders(shopClaim);
+    const { directory } = await takesOrders(shopClaim);
     await wipe("m1");
     const copy = join(outside, "from-m4");
     cpSync(join(nodes["m4"]!.dataDirectory, "backups/nodes"), copy, { recursive: true });
-    const shop = ordersIn(join(nodes["m4"]!.dataDirectory, "kubelet/volumes", folder));
+    const shop = ordersIn(join(nodes["m4"]!.dataDirectory, "kubelet/volumes", directory));
     await nodes["m1"]!.restore(["--from", copy, ...password(), "--missing-nodes", "keep"]);
     await expectAllBack({ shop, wiki });
-    expect((await volume(shopClaim)).folder).toBe(folder);
+    expect((await volume(shopClaim)).directory).toBe(directory);
     await problem("BackupScheduleSuspended");
   });
 

@@ -159,15 +159,15 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
 
     const creating = cluster.cli(["backup", "create", "--hook-budget", "1h", "--timeout", "90s"]);
     const listStored = () =>
-      read<{ name: string; isFinished: boolean }[]>("backup", "list", "--from", disk, ...passwordFlag());
+      read<{ name: string; finished: boolean }[]>("backup", "list", "--from", disk, ...passwordFlag());
     const early = await eventually("the store is saved", async () => (await listStored())[1], waitMs, 5000);
-    expect([early.isFinished, (await backups()).at(-1)!.status!.phase]).toEqual([false, "Running"]);
+    expect([early.finished, (await backups()).at(-1)!.status!.phase]).toEqual([false, "Running"]);
     expect(await restoreCluster(early.name)).toMatchObject({
       code: 0,
       stderr: expect.stringContaining("is incomplete"),
     });
     expect((await creating).stderr).toContain("the node m1 did not finish within 90 s");
-    expect((await listStored()).map(({ isFinished }) => isFinished)).toEqual([true, true]);
+    expect((await listStored()).map(({ finished }) => finished)).toEqual([true, true]);
     await agent("delete", "namespace", "tenant");
   });
 

@@ -80,7 +80,7 @@ export function shopOf(nodes: Record<string, Cluster>) {
   const read = async <T>(...words: string[]): Promise<T> => JSON.parse(await agent(...words, "-o", "json"));
   const problems = async (): Promise<readonly Problem[]> =>
     withConsequences<RootProblem>(JSON.parse((await server().cli(["status", "-o", "json"])).stdout).problems);
-  const pathOf = ({ node, folder }: ListedFolder) => join(nodes[node]!.dataDirectory, "kubelet/volumes", folder);
+  const pathOf = ({ node, directory }: ListedFolder) => join(nodes[node]!.dataDirectory, "kubelet/volumes", directory);
   const volume = (claim: string, fits = (found: ListedFolder) => found.state === "Present") => {
     const find = async () =>
       (await read<ListedFolder[]>("volume", "list")).find((each) => each.claim === claim && fits(each));

@@ -140,7 +140,7 @@ export class Machines implements AsyncDisposable {
       const folders = JSON.parse(await this.m1.run(["volume", "list", "-o", "json"])) as ListedFolder[];
       const found = folders.find(({ claim, volume }) => claim === "default/data" && volume !== undefined);
       const agent = this.agents.find(({ name }) => name === found?.node);
-      return agent && { agent, path: join(agent.dataDirectory, "kubelet/volumes", found!.folder) };
+      return agent && { agent, path: join(agent.dataDirectory, "kubelet/volumes", found!.directory) };
     };
     return eventually("the cluster lists the volume", find, waitMs);
   }

@@ -15,9 +15,9 @@ import { Internet, type Site } from "../internet.ts";
 import { capture, forge, type LabNode, MeshLab, sh, testMs } from "./lab.ts";
 
 const secret = "top secret";
-const isInKernel = !noRoot && kernelHasWireGuard();
+const inKernel = !noRoot && kernelHasWireGuard();
 
-describe.skipIf(cannotRun(noRoot))(`WireGuard ${isInKernel ? "in the kernel" : "as a program"}`, () => {
+describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "as a program"}`, () => {
   const stack = new AsyncDisposableStack();
   const step = (title: string, body: () => Promise<void>) => test(title, body, testMs);
   let homeSite: Site;
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${isInKernel ? "in the kernel" : "
   beforeAll(async () => {
     const internet = stack.use(new Internet());
     const lab = stack.use(new MeshLab());
-    const best = isInKernel ? ({ wireguard: "kernel" } as const) : ({ mode: "wireguard" } as const);
+    const best = inKernel ? ({ wireguard: "kernel" } as const) : ({ mode: "wireguard" } as const);
     server = lab.add(internet.machine(), { ...best, isServer: true });
     homeSite = await internet.site("home");
     const shopSite = await internet.site("shop", { network: 2 });

@@ -176,7 +176,7 @@ describe("refused requests", () => {
     expect(logged).toBeGreaterThan(150);
     expect(logged).toBeLessThan(400);
     const { text } = await api.call("GET", "/metrics");
-    expect(text).toContain(`kubun_audit_omitted_refusals_total ${1_000 - logged}`);
+    expect(text).toContain(`kubun_audit_omitted_rejections_total ${1_000 - logged}`);
     // Other users are still logged.
     await api.call("GET", pods, undefined, { user: { username: "bob", groups: [] } });
     expect(api.events()).toHaveLength(1);

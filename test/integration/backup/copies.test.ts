@@ -38,7 +38,7 @@ describe("a lost copy", () => {
     cluster.wipe("node:m3");
     expect(await cluster.untilProblem("BackupCopyLost", 3_000)).toMatchObject({
       severity: "warning",
-      parameters: { places: "node:m3" },
+      parameters: { locations: "node:m3" },
     });
     cluster.refuses = () => false;
     await untilStates("CopyLost", "Completed");

@@ -38,7 +38,7 @@ test("a repository host that fails in the middle of a backup costs only its own 
   const backup = await cluster.backUp();
   expect(cluster.refused).toContain("m3 grant");
   expect(placesOf(backup)).toEqual({ "default/db": ["node:m2"] });
-  expect(backup.status).toMatchObject({ phase: "PartiallyFailed", state: [{ place: "node:m2" }] });
+  expect(backup.status).toMatchObject({ phase: "PartiallyFailed", state: [{ location: "node:m2" }] });
   expect(backup.status!.errors!.join()).toContain("the node m3 is not responding");
 });
 
@@ -83,8 +83,8 @@ test("a verification names the repositories that fail, and checks the others", a
   await cluster.client.patch(backups, { name }, { spec: { verificationRequest: "1" } }, merge);
   const { status } = await cluster.untilBackup(name, (each) => each.status!.verification);
   expect(status!.verification!.failedRepositories).toEqual([
-    { place: "node:m2", name: "_cluster" },
-    { place: "node:m2", name: "m1" },
+    { location: "node:m2", name: "_cluster" },
+    { location: "node:m2", name: "m1" },
   ]);
 });
 

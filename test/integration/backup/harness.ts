@@ -229,9 +229,9 @@ export class BackupCluster implements AsyncDisposable {
   }
 
   /** Deletes the repositories in a location. Throws if there are none. */
-  wipe(place: string): void {
-    const keys = [...this.restic.repositories.keys()].filter((key) => key.startsWith(`${place} `));
-    if (keys.length === 0) throw new Error(`${place} has no repository`);
+  wipe(location: string): void {
+    const keys = [...this.restic.repositories.keys()].filter((key) => key.startsWith(`${location} `));
+    if (keys.length === 0) throw new Error(`${location} has no repository`);
     for (const key of keys) this.restic.repositories.delete(key);
   }
 
@@ -312,8 +312,8 @@ export class BackupCluster implements AsyncDisposable {
   }
 
   #list(nodeName: string, { folder, name }: RepositoryGrant) {
-    const place = targetOnNode(nodeName, folder);
-    const repository = this.restic.repositories.get(`${place} ${name}`);
+    const location = targetOnNode(nodeName, folder);
+    const repository = this.restic.repositories.get(`${location} ${name}`);
     return { snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [], dataFileCount: repository?.dataFileCount };
   }
 
@@ -349,10 +349,10 @@ export class BackupCluster implements AsyncDisposable {
   }
 
   #locate({ label, credentials }: Repository) {
-    const [, name, place = ""] = /^the repository (\S+) in (.+)$/.exec(label)!;
-    if (this.unreachable.has(place)) throw new Error(`${label} cannot be used: connection refused`);
+    const [, name, location = ""] = /^the repository (\S+) in (.+)$/.exec(label)!;
+    if (this.unreachable.has(location)) throw new Error(`${label} cannot be used: connection refused`);
     const grant = this.#grants.get(credentials["RESTIC_REST_PASSWORD"] ?? "");
-    if (grant === undefined) return { key: `${place} ${name}`, access: "full" as const };
+    if (grant === undefined) return { key: `${location} ${name}`, access: "full" as const };
     return { key: `${targetOnNode(grant.nodeName, grant.folder)} ${grant.name}`, access: grant.access };
   }
 }
@@ -361,6 +361,6 @@ export const targetOf = (location: string) => ({ location, secretName: "backup" 
 
 /** Returns the locations of each volume's copies, by claim. */
 export const placesOf = ({ status }: Backup): Record<string, readonly string[]> =>
-  Object.fromEntries(status!.volumes!.map(({ claim, copies }) => [claim, copies.map(({ place }) => place)]));
+  Object.fromEntries(status!.volumes!.map(({ claim, copies }) => [claim, copies.map(({ location }) => location)]));
 
 const failureOf = (error: unknown) => ({ error: errorMessage(error), reason: "Other" });

@@ -69,10 +69,10 @@ async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngi
     kubelet.jobs.push(job);
     return new Response(`${JSON.stringify(kubelet.answer(job))}\n`);
   };
-  /** Reconciles `count` times, and returns the status without `since`. */
+  /** Reconciles `count` times, and returns the status without `lastTransitionTime`. */
   const step = async (count = 1) => {
     for (let index = 0; index < count; index++) await controller.reconcile("r");
-    const { since: _, ...status } = (await api.get(restores, "r")).status!;
+    const { lastTransitionTime: _, ...status } = (await api.get(restores, "r")).status!;
     return status;
   };
   return { controller, step, kubelet, faults, choices, store, uid, unique: uid.slice(0, 8) };
@@ -143,7 +143,7 @@ describe("a restore", () => {
     expect(controller.writes).toEqual([]);
     await api.patch(backups, "b", { status: { phase: "Completed" } });
     await step();
-    expect((await api.get(restores, "r")).status).toEqual({ phase: "Restoring", since: hoursAgo(-1) });
+    expect((await api.get(restores, "r")).status).toEqual({ phase: "Restoring", lastTransitionTime: hoursAgo(-1) });
   });
 
   test.each([
@@ -189,7 +189,7 @@ describe("a restore", () => {
   });
 
   test("is deleted an hour after it succeeded, unless it has unseen warnings or owns a Restore", async () => {
-    const status = { phase: "Succeeded", since: hoursAgo(0), warnings: ["incomplete"] } as const;
+    const status = { phase: "Succeeded", lastTransitionTime: hoursAgo(0), warnings: ["incomplete"] } as const;
     const spec = { backupName: "b", images: true };
     await api.add(restores, { metadata: { name: "done" }, spec, status });
     const { metadata } = await api.add(restores, { metadata: { name: "parent" }, spec, status });
@@ -221,7 +221,7 @@ describe("a restore", () => {
     const images = { architecture: "amd64", async *archive() {}, load: async () => ({ names, skipped }) };
     const { step, store } = await start({ images: true }, { images });
     store(`${bucket} _cluster`, { id: "images" });
-    await api.patch(backups, "b", { status: { images: [{ place: bucket, snapshotId: "images" }] } });
+    await api.patch(backups, "b", { status: { images: [{ location: bucket, snapshotId: "images" }] } });
     const warnings = Array.from({ length: 50 }, () => "the image c was not loaded: ".padEnd(1_000, "x"));
     expect(await step(2)).toEqual({ phase: "Succeeded", message, warnings });
   });
@@ -239,8 +239,13 @@ describe("a volume restore", () => {
     await api.add(pods, podOf("waiting", ["data"], { status: { phase: "Pending" } }));
     const { controller, step, kubelet, unique, uid } = await start(ofData);
     const folder = `data.${unique}`;
-    expect(await step()).toEqual({ phase: "Restoring", node: "m1", folders: [folder] });
-    expect(await step()).toEqual({ phase: "Succeeded", node: "m1", folders: [folder], message: "the files are on m1" });
+    expect(await step()).toEqual({ phase: "Restoring", node: "m1", directories: [folder] });
+    expect(await step()).toEqual({
+      phase: "Succeeded",
+      node: "m1",
+      directories: [folder],
+      message: "the files are on m1",
+    });
     expect(controller.writes).toEqual([
       "POST nodes/m1/proxy/backups/restore",
       "PATCH persistentvolumes/data",
@@ -266,7 +271,7 @@ describe("a volume restore", () => {
   });
 
   test("changes nothing if no copy can be read", async () => {
-    const copies = ["s3:lost", bucket].map((place) => ({ place, snapshotId: "data" }));
+    const copies = ["s3:lost", bucket].map((location) => ({ location, snapshotId: "data" }));
     await setSaved(savedVolume("data", { copies }));
     const { step, kubelet } = await start(ofData);
     kubelet.answer = () => ({ error: "the disk is full", reason: "Other" });
@@ -278,7 +283,7 @@ describe("a volume restore", () => {
   });
 
   test("grants the node only read access to a repository on another node", async () => {
-    await setSaved(savedVolume("data", { copies: [{ place: "node:m2", snapshotId: "data" }] }));
+    await setSaved(savedVolume("data", { copies: [{ location: "node:m2", snapshotId: "data" }] }));
     const { step, kubelet, store } = await start(ofData);
     store("node:m2 m1", { id: "data" });
     await step(2);
@@ -326,7 +331,7 @@ describe("a volume restore", () => {
 
   test("of missing files waits for the node, and keeps the directory and the pods", async () => {
     const { controller, step } = await start({ ...ofData, when: "Missing" });
-    expect(await step()).toEqual({ phase: "Restoring", node: "m1", folders: ["data"] });
+    expect(await step()).toEqual({ phase: "Restoring", node: "m1", directories: ["data"] });
     await setReady("m1", false);
     expect(await step(2)).toEqual({ phase: "Pending", message: "waiting for the node m1" });
     await setReady("m1", true);
@@ -341,9 +346,9 @@ describe("a volume restore", () => {
     ["Always", "data", true, "m2"],
   ] as const)(
     "from a deleted node, when=%s, with a host path in group %s, movable=%p, goes to %s",
-    async (when, group, isMovable, node) => {
+    async (when, group, movable, node) => {
       await api.remove(nodes, "m1");
-      await setSaved(savedVolume("data"), savedVolume("m1:/srv", { group, hostPath: { path: "/srv", isMovable } }));
+      await setSaved(savedVolume("data"), savedVolume("m1:/srv", { group, hostPath: { path: "/srv", movable } }));
       expect((await (await start({ ...ofData, when })).step()).node).toBe(node);
     },
   );
@@ -488,7 +493,7 @@ describe("a host path restore", () => {
   });
 
   test("that nobody requested waits for the node, and replaces neither files nor pods", async () => {
-    await savePath({ isFile: true });
+    await savePath({ singleFile: true });
     const { step, kubelet, uid } = await start({ hostPath, when: "Missing" });
     kubelet.answer = () => ({ result: { isKept: true } });
     await step();
@@ -523,7 +528,7 @@ describe("a host path restore", () => {
   });
 
   test("moves a server's path to the leader, and warns if other files are there", async () => {
-    await savePath({ isMovable: true });
+    await savePath({ movable: true });
     await api.remove(nodes, "m1");
     const { step, kubelet } = await start({ hostPath, when: "Missing" });
     kubelet.answer = () => ({ result: { isKept: true } });
@@ -594,7 +599,7 @@ describe("a namespace restore", () => {
       id: "all",
       content: objects.map((each) => `${JSON.stringify(each)}\n`).join(""),
     });
-    await api.patch(backups, "b", { status: { objects: [{ place: bucket, snapshotId: "all" }] } });
+    await api.patch(backups, "b", { status: { objects: [{ location: bucket, snapshotId: "all" }] } });
     return started;
   }
 

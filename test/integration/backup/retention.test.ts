@@ -92,9 +92,9 @@ describe("a schedule that keeps one backup", () => {
     expect((await api.get(backups, "new")).spec.verificationRequest).toBe(hoursAgo(0));
     expect((await api.get(backupSchedules, "daily")).status).toEqual({
       lastScheduleTime: hoursAgo(1),
-      lastSuccessTime: hoursAgo(1),
-      nextTime: "2026-06-11T03:00:00Z",
-      lateTime: "2026-06-11T03:10:00Z",
+      lastSuccessfulTime: hoursAgo(1),
+      nextScheduleTime: "2026-06-11T03:00:00Z",
+      overdueTime: "2026-06-11T03:10:00Z",
     });
   });
 
@@ -106,7 +106,7 @@ describe("a schedule that keeps one backup", () => {
     await controller.world.advance(1);
     expect(await controller.reconcile("daily")).toEqual({ requeueAfterMs: hourMs / 2 });
     expect(controller.events).toEqual([
-      "Warning BackupLate daily: A complete backup is overdue. Last complete backup: never",
+      "Warning BackupOverdue daily: A complete backup is overdue. Last complete backup: never",
     ]);
   });
 
@@ -137,9 +137,9 @@ async function startBackupController() {
 }
 
 /** The status of a backup whose store snapshot has the ID `a`. */
-const storedIn = (...places: string[]) => ({
-  repositories: places.map((place) => ({ place, name: "_cluster", keyDigest: "key" })),
-  state: places.map((place) => ({ place, snapshotId: "a" })),
+const storedIn = (...locations: string[]) => ({
+  repositories: locations.map((location) => ({ location, name: "_cluster", keyDigest: "key" })),
+  state: locations.map((location) => ({ location, snapshotId: "a" })),
 });
 const repository = `${bucket} _cluster`;
 const label = `the repository _cluster in ${bucket}`;
@@ -194,10 +194,10 @@ describe("discarding a backup", () => {
     ["a bucket succeeds", bucket, []],
     ["a deleted node succeeds", "node:gone:/disk", []],
     ["a directory fails, because its disk may be unmounted", "node:leader:/disk", ["old"]],
-  ])("whose repository is missing from %s", async (_, place, left) => {
+  ])("whose repository is missing from %s", async (_, location, left) => {
     const { controller } = await startBackupController();
     await api.add(nodes, nodeOf("leader"));
-    await addDiscarded("old", storedIn(place));
+    await addDiscarded("old", storedIn(location));
     await controller.settle();
     expect(await api.names(backups)).toEqual(left);
   });
@@ -246,7 +246,7 @@ describe("discarding a backup", () => {
 
 describe("a verification", () => {
   const requested = { verificationRequest: "now" };
-  const failedRepositories = [{ place: bucket, name: "_cluster" }];
+  const failedRepositories = [{ location: bucket, name: "_cluster" }];
   const replaced = `${label} has a different key than in earlier backups, so someone has replaced it`;
 
   test("reads the repository once, and replaces the previous result", async () => {

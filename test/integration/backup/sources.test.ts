@@ -136,9 +136,9 @@ test("the paths of a node that is gone come to the leader with their pods, excep
   expect((await restore("disk", "/mnt/disk")).warnings).toEqual([expect.stringContaining("was not overwritten")]);
   expect(cluster.files.get("m1:/mnt/disk")).toBe("other files");
   expect(localNodeOf(await cluster.client.get(persistentVolumes, { name: "disk" }))).toBe("m1");
-  const { object } = await cluster.untilProblem("RestoreLeftOut", 0);
+  const { object } = await cluster.untilProblem("RestoreSkippedData", 0);
   await cluster.client.delete(restores, { name: object.name });
-  expect((await cluster.problems()).map(({ code }) => code)).not.toContain("RestoreLeftOut");
+  expect((await cluster.problems()).map(({ code }) => code)).not.toContain("RestoreSkippedData");
 
   expect(await restore("m2:/srv/agent", "/srv/agent")).toMatchObject({
     phase: "Failed",

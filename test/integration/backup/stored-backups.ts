@@ -28,7 +28,7 @@ export const savedVolume = (name: string, more: object = {}) => ({
   group: name,
   capacityBytes: 1024,
   sizeBytes: 7,
-  copies: [{ place: bucket, snapshotId: name }],
+  copies: [{ location: bucket, snapshotId: name }],
   ...more,
 });
 

@@ -283,7 +283,7 @@ const addressOf = (name: string): string => name.replace("s", "10.0.0.").replace
 const recordOf = (name: string, role: NodeRecord["role"], more: Partial<NodeRecord>): NodeRecord => ({
   name,
   role,
-  wants: "auto",
+  requestedRole: "auto",
   memberId: 0,
   peerAddress: "",
   address: addressOf(name),

@@ -72,7 +72,7 @@ export function useClusters() {
       users: new CredentialRegistry({ ...cluster, pki, revocations: new RevocationList(`${testFolder()}/revoked`) }),
       readEndpoints: () => ({ servers: [], extension: { id: "cluster-1" } }),
       version: "v1.37.0",
-      votersMax: 3,
+      maxVoters: 3,
       nodeState: async () => "absent",
       answersAt: async () => true,
       readEncryptionKeys: () => "encryption keys",

@@ -46,7 +46,7 @@ const keys = {
 const prove = (text: string) => keyProof.create(own.key, text);
 const node = {
   name: "w1",
-  wants: "auto",
+  requestedRole: "auto",
   address: "127.0.0.9",
   apiPort: 6443,
   zone: "",
@@ -170,7 +170,7 @@ test("only a member can contest the machine that runs under its name", async () 
     ttlSeconds: 10,
     isOnlyServer: false,
   });
-  expect((await ask({ instance: "second", proofs: [] })).body).toEqual({ type: "stranger" });
+  expect((await ask({ instance: "second", proofs: [] })).body).toEqual({ type: "unknown" });
   expect((await ask({ instance: "second" })).body).toEqual({ ...member, claim: "contested" });
   expect(failureOf(await ask({ proofs: "" }))).toBe(
     "400 the body must have the name, the role, the member id and the proofs of a node",
@@ -295,7 +295,7 @@ describe("a joining node", () => {
       memberId: 0,
       settings,
       servers,
-      seenAs: node.address,
+      observedAddress: node.address,
     });
     expect(publicKeyIn(files["pki/kubelet.crt"]!)).toBe(own.publicKey);
     expect(Object.keys(files).filter((path) => !path.endsWith(".crt"))).toEqual([]);
@@ -355,7 +355,7 @@ describe("a joining node", () => {
     const { body } = await cluster.call("GET", "ca?format=json");
     body.authorities.ca.trusted += foreignCa;
     cluster.overrides.set("GET", () => Response.json(body));
-    expect(await cluster.ask()).toEqual({ type: "stranger", isRelated: true });
+    expect(await cluster.ask()).toEqual({ type: "unknown", isRelated: true });
   });
 
   test("explains unexpected responses", async () => {

@@ -67,7 +67,7 @@ describe("members", () => {
     });
     const server = (id: number) => ({
       name: `m${id}`,
-      wants: "auto",
+      requestedRole: "auto",
       zone: "",
       address: `192.0.2.${id}`,
       peerAddress: `192.0.2.${id}:2380`,
@@ -109,28 +109,28 @@ describe("members", () => {
     const { call, storage, update, tick } = await newCluster();
     await putNode(storage, serverRecord(2));
     update({ configuration: { voters: [[1]], learners: [2] }, followers: [acknowledging(2)] });
-    const [answer] = await Promise.all([call("PATCH", "members/m2", { wants: "voter" }), tick(60_000)]);
+    const [answer] = await Promise.all([call("PATCH", "members/m2", { requestedRole: "voter" }), tick(60_000)]);
     expect(failureOf(answer)).toStartWith("504 m2 is not a voter yet");
     update({ configuration: { voters: [[2]], learners: [1] } });
-    expect((await call("PATCH", "members/m2", { wants: "voter" })).body[1]).toMatchObject({ role: "voter" });
+    expect((await call("PATCH", "members/m2", { requestedRole: "voter" })).body[1]).toMatchObject({ role: "voter" });
   });
 
   test("keep their assigned role when they restart, but not when they rejoin", async () => {
     const { storage } = await newCluster();
-    for (const wants of ["promoted", "learner"] as const) {
-      await putNode(storage, serverRecord(2, { wants }));
+    for (const requestedRole of ["promoted", "learner"] as const) {
+      await putNode(storage, serverRecord(2, { requestedRole }));
       await registerServer(storage, serverRecord(2, { zone: "new" }));
-      expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { wants, zone: "new" }));
+      expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { requestedRole, zone: "new" }));
     }
     await registerServer(storage, serverRecord(3, { name: "m2" }));
-    expect((await readNode(storage, "m2"))?.wants).toBe("auto");
+    expect((await readNode(storage, "m2"))?.requestedRole).toBe("auto");
   });
 
   test("of a cluster on an external etcd can be removed only while another server is ready", async () => {
     const { call, addNode } = await newCluster({ member: undefined });
     await addNode(serverRecord(2));
     expect(failureOf(await call("DELETE", "members/m1"))).toStartWith("409 m1 is the only server that is ready");
-    expect(failureOf(await call("PATCH", "members/m2", { wants: "voter" }))).toContain("external etcd");
+    expect(failureOf(await call("PATCH", "members/m2", { requestedRole: "voter" }))).toContain("external etcd");
     expect((await call("DELETE", "members/m2")).code).toBe(200);
   });
 
@@ -148,10 +148,10 @@ describe("members", () => {
     await putNode(storage, workerRecord("w1"));
     update({ followers: [acknowledging(2)] });
     expect(failureOf(await call("DELETE", "members/m1"))).toContain('run "agent leave" on it');
-    expect(failureOf(await call("PATCH", "members/m2", { wants: "worker" }))).toBe(
+    expect(failureOf(await call("PATCH", "members/m2", { requestedRole: "worker" }))).toBe(
       '400 wants must be "voter" or "learner"',
     );
-    expect(failureOf(await call("PATCH", "members/w1", { wants: "voter" }))).toBe(
+    expect(failureOf(await call("PATCH", "members/w1", { requestedRole: "voter" }))).toBe(
       "400 w1 is a worker; it holds no replica that could vote",
     );
   });

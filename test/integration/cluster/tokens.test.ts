@@ -12,10 +12,10 @@ const defaults = {
   role: "server",
   created: "2026-01-01T00:00:00.000Z",
   expires: "2026-01-02T00:00:00.000Z",
-  isExpired: false,
+  expired: false,
   description: "",
   uses: 0,
-  usesMax: 1,
+  maxUses: 1,
   lastUsed: "",
   lastUsedBy: "",
 } as const;
@@ -32,15 +32,15 @@ test.each<[object, Partial<TokenInfo>]>([
   [{}, {}],
   [
     { role: "worker", description: "pool" },
-    { role: "worker", usesMax: 0, description: "pool" },
+    { role: "worker", maxUses: 0, description: "pool" },
   ],
   [
-    { ttlMs: 0, usesMax: 0, description: 7 },
-    { expires: "", usesMax: 0 },
+    { ttlMs: 0, maxUses: 0, description: 7 },
+    { expires: "", maxUses: 0 },
   ],
   [
-    { ttlMs: 3650 * dayMs, usesMax: 1_000 },
-    { expires: "2035-12-30T00:00:00.000Z", usesMax: 1_000 },
+    { ttlMs: 3650 * dayMs, maxUses: 1_000 },
+    { expires: "2035-12-30T00:00:00.000Z", maxUses: 1_000 },
   ],
 ])(
   "a token with %j is listed without its secret, and its replacement has the same settings",
@@ -71,7 +71,7 @@ test("a token identifies the CA, and only the hash of its secret is stored", asy
 test.each<[string, unknown[], string]>([
   ["role", ["admin", ""], '400 role must be "server" or "worker"'],
   ["ttlMs", [-1, "1", 3650 * dayMs + 1], "400 ttlMs must be a number of ms"],
-  ["usesMax", [-1, "1", 1.5, 1_001], "400 usesMax must be a whole number up to 1000; 0 means unlimited"],
+  ["maxUses", [-1, "1", 1.5, 1_001], "400 maxUses must be a whole number up to 1000; 0 means unlimited"],
   ["replaces", ["unknown"], '404 there is no token "unknown"'],
 ])("%s cannot be any of %j", async (field, values, failure) => {
   const { call, create, list } = await setUp();
@@ -84,7 +84,7 @@ test("an expired token stays listed for a week", async () => {
   const { create, list, ids, world } = await setUp();
   const { id } = await create();
   await world.advance(dayMs);
-  expect(await list()).toEqual([{ ...defaults, isExpired: true }]);
+  expect(await list()).toEqual([{ ...defaults, expired: true }]);
   await world.advance(7 * dayMs);
   const permanent = await create({ ttlMs: 0 });
   expect(await ids()).toEqual(new Set([id, permanent.id]));
@@ -96,8 +96,8 @@ test("an expired token stays listed for a week", async () => {
 test("replacing or deleting a token leaves the other tokens", async () => {
   const { call, create, ids } = await setUp();
   const other = await create();
-  const { id, usesMax } = await create({ replaces: (await create()).id, usesMax: 3 });
-  expect(usesMax).toBe(3);
+  const { id, maxUses } = await create({ replaces: (await create()).id, maxUses: 3 });
+  expect(maxUses).toBe(3);
   expect((await call("DELETE", `tokens/${id}`)).body).toEqual({ id });
   expect(failureOf(await call("DELETE", `tokens/${id}`))).toBe(`404 there is no token "${id}"`);
   expect(await ids()).toEqual(new Set([other.id]));

@@ -24,9 +24,16 @@ const newCluster = useClusters();
 const sha256 = sha256Hex("binary");
 const otherSha256 = sha256Hex("second");
 const binary = { architecture: "amd64", sha256, sizeBytes: 6 };
-const request = { binaries: [binary], timeoutMs: 1_000, settleMs: 0 };
+const request = { binaries: [binary], timeoutMs: 1_000, minHealthyMs: 0 };
 const begun: Upgrade = { ...request, without: [], id: "1", user: "ada", started: "", phase: "preparing", message: "" };
-const prepared = { id: "1", version: "v2", runs: "old", wants: "new", isTrial: false, isPrepared: true };
+const prepared = {
+  id: "1",
+  version: "v2",
+  runningBinary: "old",
+  desiredBinary: "new",
+  onProbation: false,
+  isPrepared: true,
+};
 const inProgress =
   '409 an upgrade is in progress; follow it with "agent upgrade --status", or roll it back with --abort';
 
@@ -94,7 +101,7 @@ describe("starting an upgrade", () => {
     ["without must be a list of names", [{ without: "m1" }, { without: ["m1", 1] }]],
     ['there is no node "m9" in the cluster', [{ without: ["m1", "m9"] }]],
     ["the timeout must be from 1s to 1h", [999, 3_600_001, "1000"].map((timeoutMs) => ({ timeoutMs }))],
-    ["the settle time must be from 0s to 1h", [-1, 0.5, 3_600_001].map((settleMs) => ({ settleMs }))],
+    ["the settle time must be from 0s to 1h", [-1, 0.5, 3_600_001].map((minHealthyMs) => ({ minHealthyMs }))],
     [`the binary ${sha256} was not uploaded to this server`, [{ binaries: [{ ...binary, sizeBytes: 7 }] }]],
     [
       `the binary ${otherSha256} was not uploaded to this server`,
@@ -163,13 +170,13 @@ test("the status lists the nodes in upgrade order, with their health and current
     upgrade: begun,
     nodes: [
       { name: "m2", role: "server" },
-      { name: "m3", role: "server", trouble: "is behind the leader" },
-      { name: "m4", role: "server", trouble: "does not respond to the leader" },
-      { name: "m5", role: "server", trouble: "does not respond to the leader" },
+      { name: "m3", role: "server", unhealthyReason: "is behind the leader" },
+      { name: "m4", role: "server", unhealthyReason: "does not respond to the leader" },
+      { name: "m5", role: "server", unhealthyReason: "does not respond to the leader" },
       { name: "m1", role: "leader" },
       { ...worker, name: "a", version: "v2", report: prepared },
       { ...worker, name: "b" },
-      expect.objectContaining({ name: "c", trouble: "is not ready" }),
+      expect.objectContaining({ name: "c", unhealthyReason: "is not ready" }),
     ],
   });
   for (const phase of ["succeeded", "rolledBack"] as const) {
@@ -248,21 +255,37 @@ describe("a node's report", () => {
     await store({ phase: "failed" });
     expect((await report(prepared)).body).toEqual({});
     await store();
-    const order = { id: "1", binaries: [binary], wants: "new", action: "wait", trialMs: 1_000, againMs: 250 };
+    const order = {
+      id: "1",
+      binaries: [binary],
+      desiredBinary: "new",
+      action: "wait",
+      probationTimeoutMs: 1_000,
+      pollIntervalMs: 250,
+    };
     for (const each of [undefined, { ...prepared, id: "earlier" }])
       expect((await report(each)).body).toEqual({ order });
     expect(await readRecord(storage, key)).toBeUndefined();
     const { revision } = storage;
-    for (const runs of ["old", "old", "new", "both"]) await report({ ...prepared, runs });
-    expect([storage.revision, await readRecord(storage, key)]).toEqual([revision + 3, { ...prepared, runs: "both" }]);
+    for (const runningBinary of ["old", "old", "new", "both"]) await report({ ...prepared, runningBinary });
+    expect([storage.revision, await readRecord(storage, key)]).toEqual([
+      revision + 3,
+      { ...prepared, runningBinary: "both" },
+    ]);
     for (let at = 1; at < 60; at++) await putNode(storage, workerRecord(`w${at}`));
-    expect((await report(undefined)).body.order.againMs).toBe(300);
+    expect((await report(undefined)).body.order.pollIntervalMs).toBe(300);
   });
 
   test("is completed with defaults, shortened, and stripped of control characters", async () => {
     const { report, store, storage } = await setUp();
     await store();
-    await report({ id: "1", runs: "old", wants: "new", problem: `\x1b${"x".repeat(600)}`, unknown: 1 });
+    await report({
+      id: "1",
+      runningBinary: "old",
+      desiredBinary: "new",
+      problem: `\x1b${"x".repeat(600)}`,
+      unknown: 1,
+    });
     expect(await readRecord(storage, key)).toEqual({
       ...prepared,
       version: "",
@@ -293,9 +316,9 @@ describe("the leader", () => {
       { isPrepared: false },
       {},
       {},
-      { runs: "new", isTrial: true },
-      { runs: "new" },
-      { runs: "new" },
+      { runningBinary: "new", onProbation: true },
+      { runningBinary: "new" },
+      { runningBinary: "new" },
     ]) {
       await asleep();
       await report({ ...prepared, ...change });
@@ -360,23 +383,23 @@ test("the upgrade watch survives a closed watch and a failed read, until it is c
 
 test("on-demand work never overlaps, and runs once more if it was requested during a run", async () => {
   const world = createFakeWorld();
-  const runs: PromiseWithResolvers<void>[] = [];
+  const runningBinary: PromiseWithResolvers<void>[] = [];
   const work = new OnDemand(world, () => {
-    runs.push(Promise.withResolvers());
-    return runs.at(-1)!.promise;
+    runningBinary.push(Promise.withResolvers());
+    return runningBinary.at(-1)!.promise;
   });
   for (let count = 0; count < 3; count++) work.start();
-  expect(runs).toHaveLength(1);
-  runs[0]!.reject("broken");
+  expect(runningBinary).toHaveLength(1);
+  runningBinary[0]!.reject("broken");
   await world.settle();
-  runs[1]!.resolve();
+  runningBinary[1]!.resolve();
   await world.settle();
-  expect(runs).toHaveLength(2);
+  expect(runningBinary).toHaveLength(2);
   expect(world.logs).toEqual([{ level: "error", message: "upgrade task failed", fields: { error: "broken" } }]);
   work.start();
   work.start();
   work.stop();
-  runs[2]!.resolve();
+  runningBinary[2]!.resolve();
   await world.settle();
-  expect(runs).toHaveLength(3);
+  expect(runningBinary).toHaveLength(3);
 });

@@ -54,7 +54,7 @@ test("a canary grows step by step beside all old pods, and its revision then cou
   const { web, until } = cluster;
   await cluster.setImage("two");
   await cluster.hasPods({ [first]: 4, two: 1 });
-  await until(() => web.spec()?.newPods?.percent === 10 && web.spec()?.newPods?.addresses.length === 1, web.informer);
+  await until(() => web.spec()?.canary?.percent === 10 && web.spec()?.canary?.addresses.length === 1, web.informer);
   await until(() => findCondition(cluster.deployment()?.status?.conditions, "Progressing")?.reason === "CanaryRunning");
   await cluster.change({ spec: { replicas: 12 } });
   await cluster.hasPods({ [first]: 12, two: 2 });
@@ -65,7 +65,7 @@ test("a canary grows step by step beside all old pods, and its revision then cou
   await halfway;
   await cluster.hasPods({ two: 12 });
   expect(await cluster.message("RolloutVerified")).toBe("Revision 2 works");
-  await until(() => web.spec()?.newPods === undefined, web.informer);
+  await until(() => web.spec()?.canary === undefined, web.informer);
 
   // A rollback to a good revision skips the canary.
   await cluster.change({ metadata: { annotations: { "kubun.dev/observe-for": "1h" } } });
@@ -78,10 +78,10 @@ test("a canary with more errors than the old version is taken back, and can be t
   const { web, until } = cluster;
   const before = [...cluster.pods.list()].map(({ metadata }) => metadata.uid);
   await cluster.setImage("two");
-  await until(() => web.spec()?.newPods?.addresses.length === 1, web.informer);
+  await until(() => web.spec()?.canary?.addresses.length === 1, web.informer);
   // Both versions have the same error rate.
-  await web.report({ responses: 200, errors: 60, newResponses: 50, newErrors: 15 });
-  await web.report({ responses: 200, errors: 50, newResponses: 50, newErrors: 50 });
+  await web.report({ responses: 200, errors: 60, canaryResponses: 50, canaryErrors: 15 });
+  await web.report({ responses: 200, errors: 50, canaryResponses: 50, canaryErrors: 50 });
   expect(await cluster.message("RolledBack")).toBe(
     "Revision 2 is replaced by revision 1, because it has failed 65 of 100 requests (65%; the version before: 15%)",
   );

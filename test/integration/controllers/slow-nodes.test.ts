@@ -201,7 +201,7 @@ class TestSite implements AsyncDisposable {
       const record: NodeRecord = {
         name,
         role: "server",
-        wants: "auto",
+        requestedRole: "auto",
         memberId: 1,
         peerAddress: "",
         address: "",

@@ -19,7 +19,7 @@ import {
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 const api = new SharedApi();
 const spec = { volumeName: "data", from: "m1" };
-const planned = (name: string) => ({ name, fromFolder: name, toFolder: `${name}.new` });
+const planned = (name: string) => ({ name, sourceDirectory: name, targetDirectory: `${name}.new` });
 const inPhase = (phase: VolumeMoveStatus["phase"]) => ({ phase, to: "m2", volumes: [planned("data")], passes: 2 });
 const removeOld = "DELETE nodes/m1/proxy/localVolumes/data";
 const removeNew = "DELETE nodes/m2/proxy/localVolumes/data.new";
@@ -71,24 +71,24 @@ describe("a volume move", () => {
 
   test("deletes the old directory only after the pod has stopped and the last pass is complete", async () => {
     const { controller, step, kubelet, unique } = await start();
-    const toFolder = `data.${unique}`;
+    const targetDirectory = `data.${unique}`;
     kubelet.isInUse = true;
     expect(await step()).toEqual({
       phase: "Copying",
       to: "m2",
-      volumes: [{ name: "data", fromFolder: "data", toFolder }],
+      volumes: [{ name: "data", sourceDirectory: "data", targetDirectory }],
       passes: 0,
-      since: formatTime(startMs),
+      lastTransitionTime: formatTime(startMs),
     });
     await controller.world.advance(1_000);
     expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 500 });
-    expect(await step()).toMatchObject({ passes: 2, since: formatTime(startMs) });
+    expect(await step()).toMatchObject({ passes: 2, lastTransitionTime: formatTime(startMs) });
     expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 50 });
     expect([await volumeState(), await api.names(pods)]).toEqual(["m1/data", ["db", "web"]]);
 
     expect(await step()).toMatchObject({ phase: "Switching", message: "waiting for pod default/db to stop" });
     expect([await volumeState(), await api.names(pods)]).toEqual([
-      `m2/${toFolder} (moving)`,
+      `m2/${targetDirectory} (moving)`,
       ["db (terminating)", "web"],
     ]);
     await step();
@@ -110,7 +110,7 @@ describe("a volume move", () => {
       "DELETE pods/misplaced",
       removeOld,
     ]);
-    expect([await volumeState(), controller.events]).toEqual([`m2/${toFolder}`, []]);
+    expect([await volumeState(), controller.events]).toEqual([`m2/${targetDirectory}`, []]);
 
     expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 3_600_000 });
     await controller.world.advance(3_600_000);
@@ -247,7 +247,7 @@ describe("a volume move", () => {
     const { controller, step, faults } = await start({
       ...inPhase(phase),
       message: "the cause",
-      since: formatTime(startMs),
+      lastTransitionTime: formatTime(startMs),
     });
     faults.set("GET persistentvolumes/data", () => failure(500, "InternalError"));
     await controller.world.advance(60_000);

@@ -83,7 +83,7 @@ test.each(["the time is over", "the autoscaler is gone"])("a waiting request is 
 });
 
 test("a canary gets its share, however many pods it has, and its errors are counted apart", async () => {
-  await using proxy = await start({ newPods: { addresses: ["127.0.0.2"], percent: 10 } });
+  await using proxy = await start({ canary: { addresses: ["127.0.0.2"], percent: 10 } });
   for (const each of [proxy.good, proxy.bad]) proxy.addEndpoint(each);
   let failed = 0;
   for (let count = 0; count < 300; count++) failed += Number(!(await proxy.post()).ok);
@@ -93,7 +93,7 @@ test("a canary gets its share, however many pods it has, and its errors are coun
     requests: 300,
     responses: 300,
     errors: failed,
-    newResponses: failed,
-    newErrors: failed,
+    canaryResponses: failed,
+    canaryErrors: failed,
   });
 });

@@ -229,11 +229,13 @@ describe("forward authentication", () => {
     await using front = await start({ "auth-url": "http://auth.guarded.svc/" });
     front.service("guarded/auth", [auth.port]);
     expect([await front.status(), auth.seen]).toEqual([503, []]);
-    expect(textOf(front.proxy.problems())).toContain("annotate service auth --overwrite kubun.dev/auth-for=default");
+    expect(textOf(front.proxy.problems())).toContain(
+      "annotate service auth --overwrite kubun.dev/allow-auth-from=default",
+    );
     const service = front.services.get("guarded/auth")!;
     front.services.put({
       ...service,
-      metadata: { ...service.metadata, annotations: { "kubun.dev/auth-for": "a, default" } },
+      metadata: { ...service.metadata, annotations: { "kubun.dev/allow-auth-from": "a, default" } },
     });
     expect(await front.status()).toBe(200);
   });

@@ -19,14 +19,14 @@ export const localVolumeDriver = "local.kubun.dev";
 
 export const localAnnotations = {
   /** On a PersistentVolume: its directory name. Defaults to the volume handle. */
-  folder: "local.kubun.dev/folder",
+  folder: "local.kubun.dev/directory",
   /**
    * Set on a PersistentVolume once its node has reported the directory. After that, a missing directory is never
    * recreated.
    */
-  used: "local.kubun.dev/used",
+  used: "local.kubun.dev/first-used-at",
   /** On a PersistentVolume: the VolumeMove that is finishing its copy. No pod may mount the volume meanwhile. */
-  moving: "local.kubun.dev/moving",
+  moving: "local.kubun.dev/active-move",
   /** On a claim: how long its pods may be frozen for a copy, such as `30s`. */
   freezeTimeout: "local.kubun.dev/freeze-timeout",
   /** On a claim: how long its node may be lost, such as `5m`, before its newest backup is restored on another node. */

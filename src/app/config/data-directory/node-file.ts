@@ -53,11 +53,11 @@ export const nodeFileSchema = v.object({
   /** Names and addresses at which other machines can reach the API, best first. */
   publicHosts: v.optional(v.array(v.string())),
   /** The container log directory. After a restore, it is absent until the first start. */
-  podLogs: v.optional(v.string()),
-  /** The directory under which CSI drivers mount volumes. Absent whenever `podLogs` is. */
+  podLogsDir: v.optional(v.string()),
+  /** The directory under which CSI drivers mount volumes. Absent whenever `podLogsDir` is. */
   driverDir: v.optional(v.string()),
   /** The data directory's path at the last start. Runtimes find their containers by that spelling. */
-  startedAs: v.optional(v.string()),
+  lastDataDir: v.optional(v.string()),
   /** The total shutdown grace period, which `agent stop` also needs when the agent is down. */
   shutdownMs: v.optional(v.number()),
   /**

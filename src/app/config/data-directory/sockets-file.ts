@@ -14,7 +14,7 @@ export type DetachedName = (typeof detachedSubprocesses)[number];
 
 const socketsFileSchema = v.object({
   /** Oldest first. All but the last are draining their requests. */
-  processes: v.array(v.object({ pid: v.number(), birth: v.string() })),
+  processes: v.array(v.object({ pid: v.number(), startId: v.string() })),
   /** Socket inodes, keyed by address. */
   inodes: dictionary(v.number()),
 });

@@ -130,8 +130,8 @@ const node = {
     default: "true",
     read: read.boolean,
   },
-  podLogs: {
-    flag: "--pod-logs <dir>",
+  podLogsDir: {
+    flag: "--pod-logs-dir <dir>",
     description: "directory for container logs (default: /var/log/pods, unless --data-dir is set)",
     default: (textOf) => podLogsOf(textOf("--data-dir"), textOf("--runtime")),
     read: (text) => resolve(text),
@@ -310,14 +310,14 @@ const store = {
     description: "client key for the external etcd",
     read: read.file,
   },
-  votersMax: {
-    flag: "--voters-max <number>",
+  maxVoters: {
+    flag: "--max-voters <number>",
     description: "maximum number of voting servers: 1, 3, 5 or 7",
     default: "5",
     read: read.oddNumber(1, 7),
   },
   replaceAfterMs: {
-    flag: "--replace-after <time>",
+    flag: "--replace-voter-after <time>",
     description: "replace a voter that has been unreachable for this long",
     default: "5m",
     read: read.duration(replaceAfterMsMin),
@@ -334,7 +334,7 @@ const store = {
     read: (text) => (text.startsWith("s3://") ? text : resolve(text)),
   },
   snapshotsKept: {
-    flag: "--snapshot-keep <number>",
+    flag: "--snapshot-retention <number>",
     description: "number of scheduled snapshots to keep",
     default: "5",
     read: read.integer(1, 10_000),
@@ -351,7 +351,7 @@ const store = {
     ...read.choice("true", "false"),
   },
   historyAgeMs: {
-    flag: "--history-age <time>",
+    flag: "--history-retention <time>",
     description: "how long to keep earlier versions of objects; 0 disables history (default: 168h)",
     default: (textOf) => (textOf("--api-only") === "true" ? "0" : "168h"),
     read: read.duration(0),

@@ -1,6 +1,6 @@
 /** Computes a node's server list after `agent member update`. */
 import { anyAddress, canonicalIp, familyOf, isLoopbackIp } from "#lib/base/index.ts";
-import { reachedAt, type ServerAddress } from "#store/cluster/index.ts";
+import { reachableAddress, type ServerAddress } from "#store/cluster/index.ts";
 import { ConfigError } from "../config-error.ts";
 
 /** IP addresses by server name. */
@@ -31,6 +31,9 @@ export function withNewAddresses(
     if (twin !== undefined) throw new ConfigError(`${name} and ${twin[0]} cannot both have the address ${address}`);
   }
   return servers.map((server) =>
-    reachedAt(server, { address: canonicalIp(given.get(server.name) ?? "") ?? server.address, port: server.port }),
+    reachableAddress(server, {
+      address: canonicalIp(given.get(server.name) ?? "") ?? server.address,
+      port: server.port,
+    }),
   );
 }

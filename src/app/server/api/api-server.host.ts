@@ -50,7 +50,7 @@ export const apiServerHostOptions = onHost(
           clusterId: identity.cluster.clusterId,
           settings: identity.cluster.settings,
           version: kubernetesVersion,
-          votersMax: config.votersMax,
+          maxVoters: config.maxVoters,
           nodeName: config.nodeName,
           nodes,
           users: context.users,

@@ -19,7 +19,7 @@ export const registration = defineComponent({
     await registerServer(store.storage, {
       name: config.nodeName,
       role: "server",
-      wants: config.role === "voter" ? "voter" : "auto",
+      requestedRole: config.role === "voter" ? "voter" : "auto",
       memberId: identity.cluster.memberId,
       peerAddress: store.member === undefined ? "" : joinHostPort(addresses.node, config.peerPort),
       address: addresses.node,

@@ -23,8 +23,8 @@ export async function nodeMetrics(
   lag.series.set(formatLabels({ thread: "api" }), apiLag);
   const consensusLag = await member?.consensusLag();
   if (consensusLag !== undefined) lag.series.set(formatLabels({ thread: "consensus" }), consensusLag);
-  const restarted = registry.counter("kubun_part_restarts_total", "Number of component restarts after a failure");
-  for (const [part, count] of restarts) restarted.set(count, formatLabels({ part }));
+  const restarted = registry.counter("kubun_component_restarts_total", "Number of component restarts after a failure");
+  for (const [component, count] of restarts) restarted.set(count, formatLabels({ component }));
   collectCertificates(registry, certificates);
   return registry.format() + processMetrics() + formatMemoryMetrics();
 }
@@ -94,6 +94,6 @@ function collectMember(registry: Registry, member: Member): void {
     "Size of the values that were written since the last compaction",
     status.historyBytes,
   );
-  gauge("kubun_log_bytes", "Size of the Raft log", status.logBytes);
-  gauge("kubun_snapshot_bytes", "Size of the latest Raft snapshot", status.snapshotBytes);
+  gauge("kubun_raft_log_bytes", "Size of the Raft log", status.logBytes);
+  gauge("kubun_raft_snapshot_bytes", "Size of the latest Raft snapshot", status.snapshotBytes);
 }

@@ -11,7 +11,7 @@ import { lostObjectsMax } from "../../config/data-directory/loss-report.ts";
 import { lostWrites } from "./lost-writes.host.ts";
 import { store } from "./store.ts";
 
-/** Neither server startup nor writes wait for the recorder. The value is undefined with `--history-age 0`. */
+/** Neither server startup nor writes wait for the recorder. The value is undefined with `--history-retention 0`. */
 export const history = defineHostComponent({
   name: "history",
   runsIn: "agent",

@@ -89,7 +89,7 @@ export const kubelet = defineComponent({
       instance: { id: readInstanceId(config), address: addresses.node, isOnlyServer: setup.isOnlyServer },
       directory: paths.kubelet,
       driverDirectory: config.driverDir,
-      logDirectory: config.podLogs,
+      logDirectory: config.podLogsDir,
       addresses: [
         ...addresses.internal.map((address) => ({ type: "InternalIP" as const, address })),
         ...config.externalAddresses.map((address) => ({ type: "ExternalIP" as const, address })),

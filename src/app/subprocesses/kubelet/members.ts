@@ -27,10 +27,15 @@ export function memberOf(node: Node, clusterCidrs: readonly Cidr[]): Member | un
   const name = metadata.name!;
   const isServer = metadata.labels?.[serverLabel] !== undefined;
   const paths = serverPathsOf(node).slice(0, serversMax);
-  const translated = paths.map(({ seenAs }) => seenAs).filter((each) => isOfMachine(each) && !addresses.includes(each));
+  const translated = paths
+    .map(({ observedAddress }) => observedAddress)
+    .filter((each) => isOfMachine(each) && !addresses.includes(each));
   // Nodes are at the same site if a server sees them at the same public address, or sees both without NAT.
   const untranslated = isPrivateIp(addresses[0]!) ? "private" : "public";
-  const sites = paths.map(({ server, seenAs }) => `${server} ${translated.includes(seenAs) ? seenAs : untranslated}`);
+  const sites = paths.map(
+    ({ server, observedAddress }) =>
+      `${server} ${translated.includes(observedAddress) ? observedAddress : untranslated}`,
+  );
   const text = metadata.annotations?.[podNetworkAnnotation];
   return {
     name,

@@ -13,17 +13,17 @@ const problemsMax = 3;
 export function summarisePaths(self: Member, paths: readonly AppliedPath[]): readonly PodPath[] {
   const kindOf = ({ peer, relay, hops, routes }: AppliedPath) => {
     const ends = relay ? [self, relay, peer] : [self, peer];
-    const isExposed = hops.some(
+    const unencrypted = hops.some(
       ({ encapsulation }, index) => encapsulation === "vxlan" && !shareSegment(ends[index]!, ends[index + 1]!),
     );
-    return { way: hops[0].encapsulation, relay: relay?.name, mtu: routes[0]?.mtu, isExposed };
+    return { encapsulation: hops[0].encapsulation, relay: relay?.name, mtu: routes[0]?.mtu, unencrypted };
   };
   return Array.from(Map.groupBy(paths, (path) => JSON.stringify(kindOf(path))).values(), (alike) => ({
     ...kindOf(alike[0]!),
     nodes: alike.slice(0, namesMax).map(({ peer }) => peer.name),
-    hasMoreNodes: alike.length > namesMax,
+    truncated: alike.length > namesMax,
   }))
-    .sort((a, b) => Number(b.isExposed) - Number(a.isExposed))
+    .sort((a, b) => Number(b.unencrypted) - Number(a.unencrypted))
     .slice(0, entriesMax);
 }
 

@@ -42,8 +42,8 @@ test("the record comes from an annotation", () => {
 });
 
 test("nodes are at the same site if a server sees them at the same address", () => {
-  const [home, ...others] = ["192.0.2.1", "192.0.2.1", "192.0.2.2", "10.0.0.1"].map((seenAs) => {
-    const paths = JSON.stringify([{ server: "s", address: "192.0.2.9", port: 6443, seenAs }]);
+  const [home, ...others] = ["192.0.2.1", "192.0.2.1", "192.0.2.2", "10.0.0.1"].map((observedAddress) => {
+    const paths = JSON.stringify([{ server: "s", address: "192.0.2.9", port: 6443, observedAddress }]);
     return memberOf(node("a", "10.0.0.1", { [serverPathsAnnotation]: paths }), clusterCidrs)!;
   });
   expect(others.map((other) => shareSite(home!, other))).toEqual([true, false, false]);

@@ -30,7 +30,7 @@ const syntax = defineCommand(
   .option("--dry-run", "run the checks and show the node order, without upgrading")
   .repeatable("--without <node>", "skip this node and ignore its health; repeatable")
   .option("--timeout <time>", "time allowed for each node to become healthy (default: 40s)")
-  .option("--settle <time>", "how long each node must stay healthy (default: 10s)")
+  .option("--min-healthy-time <time>", "how long each node must stay healthy (default: 10s)")
   .option("--no-wait", "return as soon as the upgrade has started")
   .option("--status", "follow the upgrade in progress, or show the last one")
   .option("--abort", "roll back the upgrade in progress")
@@ -89,8 +89,11 @@ interface Command {
 }
 
 async function start({ io, client, options }: Command, release: string, status: UpgradeStatus) {
-  const { without, sha256, publicKey, timeout = "40s", settle = "10s" } = options;
-  const times = { timeoutMs: Math.round(parseDuration(timeout)), settleMs: Math.round(parseDuration(settle)) };
+  const { without, sha256, publicKey, timeout = "40s", minHealthyTime = "10s" } = options;
+  const times = {
+    timeoutMs: Math.round(parseDuration(timeout)),
+    minHealthyMs: Math.round(parseDuration(minHealthyTime)),
+  };
   const nodes = status.nodes.filter(({ name }) => !without.includes(name));
   const known = nodes.flatMap((node) => node.architecture ?? []);
   const architectures = known.length === nodes.length ? new Set(known) : undefined;
@@ -180,7 +183,7 @@ async function follow(io: Io, client: Client, { out, update }: Progress): Promis
       if (!isUnderWay(status.upgrade)) return present;
       answeredAt = performance.now();
       const side = present.phase === "rollingBack" ? "old" : "new";
-      const done = status.nodes.filter(({ report }) => report?.runs === side && !report.isTrial).length;
+      const done = status.nodes.filter(({ report }) => report?.runningBinary === side && !report.onProbation).length;
       update(`${done} of ${status.nodes.length - present.without.length} nodes run the ${side} binary`);
       if (present.message !== shown) out(`${seconds(answeredAt - startedAt)}  ${(shown = present.message)}\n`);
     } catch (error) {
@@ -198,12 +201,14 @@ async function follow(io: Io, client: Client, { out, update }: Progress): Promis
 const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`.padStart(6);
 
 function formatNodes({ nodes }: UpgradeStatus): string {
-  const rows = nodes.map(({ name, role, architecture: processor = "-", version = "-", trouble = "is healthy" }) => [
-    name,
-    role,
-    processor,
-    version,
-    trouble.replace(/^is /, ""),
-  ]);
+  const rows = nodes.map(
+    ({ name, role, architecture: processor = "-", version = "-", unhealthyReason = "is healthy" }) => [
+      name,
+      role,
+      processor,
+      version,
+      unhealthyReason.replace(/^is /, ""),
+    ],
+  );
   return formatTable(["NAME", "ROLE", "ARCH", "VERSION", "STATE"], rows);
 }

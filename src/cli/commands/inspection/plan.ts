@@ -82,7 +82,7 @@ interface PlannedOutcome extends PlannedPod {
   /** The pod's workload, if it has several pods. */
   readonly of?: string;
   /** An existing pending pod. Included if the manifest adds nodes. */
-  readonly isWaiting?: true;
+  readonly waiting?: true;
 }
 
 async function planManifests(session: Session, objects: readonly KubeObject[]): Promise<readonly PlannedOutcome[]> {
@@ -119,7 +119,7 @@ async function planManifests(session: Session, objects: readonly KubeObject[]): 
       fieldSelector: "spec.nodeName=,status.phase=Pending",
     });
     const waiting = planPods({ pods: items }, snapshot);
-    rows.push(...waiting.map((each) => ({ ...each, isWaiting: true as const })));
+    rows.push(...waiting.map((each) => ({ ...each, waiting: true as const })));
   } else if (rows.length === 0) throw new UsageError("the manifests contain no pods and no nodes; add some");
   return rows;
 }
@@ -192,9 +192,9 @@ function boundFor(pod: Pod, nodeName: string): Pod {
 
 function formatOutcomes(rows: readonly PlannedOutcome[]): string {
   const lines = new Map<string, { readonly pods: string[]; readonly of: string; readonly cells: readonly string[] }>();
-  for (const { pod, of, node, reason, preempts, preemptsOn, isWaiting } of rows) {
+  for (const { pod, of, node, reason, preempts, preemptsOn, waiting } of rows) {
     const notes = preempts ? `preempts ${preempts.join(", ")}` : (reason ?? "");
-    const cells = [node ?? preemptsOn ?? "<none>", [isWaiting ? "(pending now)" : "", notes].filter(Boolean).join(" ")];
+    const cells = [node ?? preemptsOn ?? "<none>", [waiting ? "(pending now)" : "", notes].filter(Boolean).join(" ")];
     const key = JSON.stringify([of ?? pod, ...cells]);
     const line = lines.get(key) ?? { pods: [], of: of ?? pod, cells };
     line.pods.push(pod);

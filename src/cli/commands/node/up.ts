@@ -112,7 +112,7 @@ async function tryOtherProgram(config: NodeConfig, stopped: Promise<string>): Pr
   const world = createSystemWorld({ level: config.logLevel });
   const outcome = await runProbation({ world, folder: dataPaths(config.dataDirectory).upgrade, words, stopped });
   if (outcome.type !== "installed") return outcome.type;
-  return process.execve!(outcome.program, [process.argv0, ...words], process.env);
+  return process.execve!(outcome.binaryPath, [process.argv0, ...words], process.env);
 }
 
 const endMessages: Readonly<Record<EndReason, string>> = {

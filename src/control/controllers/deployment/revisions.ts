@@ -10,7 +10,7 @@ const hashLabel = "pod-template-hash";
 export const revisionAnnotation = "deployment.kubernetes.io/revision";
 export const revisionHistoryAnnotation = "deployment.kubernetes.io/revision-history";
 /** ReplicaSet annotation with the canary analysis state: `step-N` or `failed`. See `canary-analysis.ts`. */
-export const analysisAnnotation = "kubun.dev/trial";
+export const analysisAnnotation = "kubun.dev/canary-analysis";
 
 /** Annotations that are not copied from the Deployment to its ReplicaSets. */
 const ownAnnotations: ReadonlySet<string> = new Set([

@@ -120,7 +120,7 @@ function proxyOn(port: string, { service, held }: PortClaim, proxy: ProxyPorts |
   const number = parseInt(port, 10);
   if (!proxy.web.includes(number) && (held.has(port) || !proxy.ofGateways.includes(number))) return undefined;
   const overwrite = proxy.yieldsTo.length > 0 ? " --overwrite" : "";
-  const command = `kubectl annotate ingressclass kubun kubun.dev/yields-to=${[...proxy.yieldsTo, service].join()}${overwrite}`;
+  const command = `kubectl annotate ingressclass kubun kubun.dev/yield-ports-to=${[...proxy.yieldsTo, service].join()}${overwrite}`;
   return `the Ingresses and Gateways; give the Service an Ingress or another port, or cut those off with "${command}"`;
 }
 

@@ -74,7 +74,7 @@ describe("addresses", () => {
     const nodes = Object.entries({ cloud: "203.0.113.0/24", home: "100.64.0.0/10,192.168.1.0/24" }).map(
       ([name, segments]) => ({
         ...node(name, "100.64.0.1"),
-        metadata: { name, annotations: { "kubun.dev/segments": segments } },
+        metadata: { name, annotations: { "kubun.dev/network-segments": segments } },
       }),
     );
     const plan = (address: string, spec: Partial<ServiceSpec> = {}) =>

@@ -37,8 +37,8 @@ export const localVolumeUseController = defineController({
       watches: [watch(inventories, ({ metadata }) => unusedOn(metadata.name!))],
       async reconcile(volume, name) {
         if (!isUnused(volume)) return undefined;
-        const folders = inventories.get(localNodeOf(volume))?.spec.folders ?? [];
-        if (!folders.some((each) => each.kind === "localVolumes" && each.name === localFolderOf(volume)))
+        const directories = inventories.get(localNodeOf(volume))?.spec.directories ?? [];
+        if (!directories.some((each) => each.kind === "localVolumes" && each.name === localFolderOf(volume)))
           return undefined;
         const { resourceVersion } = volume.metadata;
         const annotations = { [localAnnotations.used]: formatTime(world.clock.now()) };

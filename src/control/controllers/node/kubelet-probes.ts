@@ -136,9 +136,11 @@ function targetOf(node: Node): ProbeTarget | undefined {
   const { nodeName: name, address, port } = kubelet;
   const target = { name, address, port };
   const paths = serverPathsOf(node);
-  if (paths.every(({ reachedAt }) => reachedAt === address)) return target;
+  if (paths.every(({ reachableAddress }) => reachableAddress === address)) return target;
   return {
     ...target,
-    reachedAt: paths.flatMap(({ server, reachedAt }) => (reachedAt ? [[server, reachedAt] as const] : [])),
+    reachableAddress: paths.flatMap(({ server, reachableAddress }) =>
+      reachableAddress ? [[server, reachableAddress] as const] : [],
+    ),
   };
 }

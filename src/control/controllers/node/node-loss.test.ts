@@ -49,7 +49,7 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
 test("a restored cluster waits for a worker as long as for a paused node, and not for a former server", () => {
   const isExpected = (as: string, silentForMs: number) =>
     isExpectedBack(
-      { metadata: { annotations: { "kubun.dev/awaited": as } } },
+      { metadata: { annotations: { "kubun.dev/awaiting-reconnect": as } } },
       { silentForMs, graceMs, hasHeartbeat: false },
     );
   expect([isExpected("worker", 339_000), isExpected("worker", 340_000), isExpected("server", 0)]).toEqual([

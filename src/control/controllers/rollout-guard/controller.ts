@@ -85,7 +85,7 @@ export const rolloutGuard = defineController({
     return {
       watches: [
         watch(guarded.replicaSets, (replicaSet) => guarded.ownerOf(replicaSet).map(keyOf)),
-        watch(reports, (each) => (each.spec.newPods ? guarded.behind(keyOf(each)).map(keyOf) : [])),
+        watch(reports, (each) => (each.spec.canary ? guarded.behind(keyOf(each)).map(keyOf) : [])),
       ],
       memories: [{ forget: (key) => void observations.delete(key) }],
       async reconcile(deployment, key) {

@@ -56,15 +56,15 @@ function missedDeadline({ metadata, spec, status }: Deployment): string | undefi
  * rollback.
  */
 function excessErrors({ analysis, inStep, recent }: AnalysisFacts): string | undefined {
-  if (inStep.newResponses < responsesMin) return undefined;
-  const percent = (100 * inStep.newErrors) / inStep.newResponses;
+  if (inStep.canaryResponses < responsesMin) return undefined;
+  const percent = (100 * inStep.canaryErrors) / inStep.canaryResponses;
   const usual = oldErrorPercent(inStep) ?? oldErrorPercent(recent) ?? 0;
   if (percent - usual <= analysis.guard.errorPercentMax) return undefined;
-  const failed = `${inStep.newErrors} of ${inStep.newResponses} requests`;
+  const failed = `${inStep.canaryErrors} of ${inStep.canaryResponses} requests`;
   return `it has failed ${failed} (${percent.toFixed(0)}%; the version before: ${usual.toFixed(0)}%)`;
 }
 
-function oldErrorPercent({ responses, errors, newResponses, newErrors }: TrafficCounts): number | undefined {
-  const count = responses - newResponses;
-  return count < responsesMin ? undefined : (100 * (errors - newErrors)) / count;
+function oldErrorPercent({ responses, errors, canaryResponses, canaryErrors }: TrafficCounts): number | undefined {
+  const count = responses - canaryResponses;
+  return count < responsesMin ? undefined : (100 * (errors - canaryErrors)) / count;
 }

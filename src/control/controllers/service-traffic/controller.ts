@@ -58,7 +58,7 @@ export const serviceTrafficController = defineController({
         ({ status }) => status?.podIPs?.map(({ ip }) => ip) ?? [],
       );
       const percent = analysis.step === "failed" ? 0 : analysis.percent;
-      return { ...holding, newPods: { addresses: addresses.sort(), ...(percent !== undefined && { percent }) } };
+      return { ...holding, canary: { addresses: addresses.sort(), ...(percent !== undefined && { percent }) } };
     }
 
     const keysForReplicaSet = (replicaSet: ReplicaSet): readonly string[] =>

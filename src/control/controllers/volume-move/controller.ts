@@ -84,7 +84,7 @@ export const volumeMoveController = defineController({
     async function clearAway(move: VolumeMove): Promise<{ readonly requeueAfterMs: number } | undefined> {
       await removeFinalizer(client, volumeMoves, move, finalizer);
       if (move.status!.phase === "Failed" || move.metadata.deletionTimestamp) return undefined;
-      const leftMs = (parseTime(move.status!.since) ?? 0) + succeededMs - world.clock.now();
+      const leftMs = (parseTime(move.status!.lastTransitionTime) ?? 0) + succeededMs - world.clock.now();
       if (leftMs > 0) return { requeueAfterMs: leftMs };
       await deleteObject(client, volumeMoves, move);
       return undefined;
@@ -107,13 +107,17 @@ export const volumeMoveController = defineController({
         });
         if (!hasFailed) failingSince.delete(name);
         const isNewPhase = next.phase !== move.status?.phase;
-        const status = isNewPhase ? { ...next, since: formatTime(world.clock.now()) } : { ...move.status, ...next };
+        const status = isNewPhase
+          ? { ...next, lastTransitionTime: formatTime(world.clock.now()) }
+          : { ...move.status, ...next };
         await writeStatus(client, volumeMoves, move, status);
         if (isNewPhase && next.phase === "RollingBack") {
           recorder.event(move, { type: "Warning", reason: "MoveFailed", message: next.message ?? "" });
         }
         const minMs = hasFailed ? retryMs : next.phase === "Switching" ? pollMs.Switching : pollMs.other;
-        return { requeueAfterMs: pollDelayMs(minMs, world.clock.now() - (parseTime(status.since) ?? Infinity)) };
+        return {
+          requeueAfterMs: pollDelayMs(minMs, world.clock.now() - (parseTime(status.lastTransitionTime) ?? Infinity)),
+        };
       },
     };
   },

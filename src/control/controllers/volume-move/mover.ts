@@ -94,8 +94,8 @@ export class Mover {
     const unique = this.#move.metadata.uid!.slice(0, 8);
     const volumes = group.volumes.map((each) => ({
       name: each.metadata.name!,
-      fromFolder: localFolderOf(each),
-      toFolder: newFolderOf(each, unique),
+      sourceDirectory: localFolderOf(each),
+      targetDirectory: newFolderOf(each, unique),
     }));
     return { phase: "Copying", to: choice.nodeName, volumes, passes: 0 };
   }
@@ -118,8 +118,8 @@ export class Mover {
     const volumes = await this.#volumes();
     const annotations = { [localAnnotations.moving]: this.#move.metadata.name! };
     for (const [index, volume] of volumes.entries()) {
-      if (localFolderOf(volume) === planned[index]!.toFolder) continue;
-      await this.#place(volume, { nodeName: to!, folder: planned[index]!.toFolder, annotations });
+      if (localFolderOf(volume) === planned[index]!.targetDirectory) continue;
+      await this.#place(volume, { nodeName: to!, folder: planned[index]!.targetDirectory, annotations });
     }
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
@@ -134,22 +134,26 @@ export class Mover {
   async finish(): Promise<VolumeMoveStatus> {
     const { to, volumes = [] } = this.#status;
     const moved: PersistentVolume[] = [];
-    for (const { name, toFolder } of volumes) {
-      const volume = await this.#release(name, toFolder, { nodeName: to!, folder: toFolder });
+    for (const { name, targetDirectory } of volumes) {
+      const volume = await this.#release(name, targetDirectory, { nodeName: to!, folder: targetDirectory });
       if (volume !== undefined && localNodeOf(volume) === to) moved.push(volume);
     }
     // The scheduler may have bound a pod to the old node before it saw the change. Such a pod has never run, so it is
     // safe to delete.
     for (const pod of await this.#podsOnOldNode(moved)) await deleteObject(this.#client, podResource, pod);
-    for (const { name, fromFolder } of volumes) await this.#removeDirectory(name, this.#move.spec.from, fromFolder);
+    for (const { name, sourceDirectory } of volumes)
+      await this.#removeDirectory(name, this.#move.spec.from, sourceDirectory);
     return { ...this.#status, phase: "Succeeded" };
   }
 
   /** Preserves the status message, which explains why the move failed. */
   async rollBack(): Promise<VolumeMoveStatus> {
     const { to, volumes = [] } = this.#status;
-    for (const { name, fromFolder, toFolder } of volumes) {
-      const volume = await this.#release(name, toFolder, { nodeName: this.#move.spec.from, folder: fromFolder });
+    for (const { name, sourceDirectory, targetDirectory } of volumes) {
+      const volume = await this.#release(name, targetDirectory, {
+        nodeName: this.#move.spec.from,
+        folder: sourceDirectory,
+      });
       if (volume === undefined || localNodeOf(volume) === to) continue;
       // These pods were waiting on the new node and never ran. Force-delete them, because that node may be down.
       const waiting = (await this.#podsBeside(volume)).filter(
@@ -157,7 +161,7 @@ export class Mover {
       );
       for (const pod of waiting) await deleteObject(this.#client, podResource, pod, { gracePeriodSeconds: 0 });
     }
-    for (const { name, toFolder } of volumes) await this.#removeDirectory(name, to!, toFolder);
+    for (const { name, targetDirectory } of volumes) await this.#removeDirectory(name, to!, targetDirectory);
     return { ...this.#status, phase: "Failed", message: this.#move.status?.message };
   }
 
@@ -167,26 +171,30 @@ export class Mover {
     const sourceNode = await this.#client.get(nodeResource, { name: this.#move.spec.from });
     const source = kubeletOf(sourceNode, { defaultPort: kubeletPortDefault });
     if (source === undefined) throw new Error(`the node ${this.#move.spec.from} has no address yet`);
-    const transfer = async ({ fromFolder, toFolder }: MovingVolume, index: number): Promise<boolean> => {
+    const transfer = async ({ sourceDirectory, targetDirectory }: MovingVolume, index: number): Promise<boolean> => {
       const kind = "localVolumes";
-      const { isInUse } = await allowReader(this.#client, { nodeName: source.nodeName, kind, folder: fromFolder }, to!);
+      const { isInUse } = await allowReader(
+        this.#client,
+        { nodeName: source.nodeName, kind, folder: sourceDirectory },
+        to!,
+      );
       // A force-deleted pod may still be running.
       if (isInUse && pass === "last") return false;
       const request = {
-        from: { ...source, folder: fromFolder },
+        from: { ...source, folder: sourceDirectory },
         sizeBytes: storageBytes(volumes[index]!.spec!.capacity),
         pass,
       };
-      return transferToNode(this.#client, { nodeName: to!, kind, folder: toFolder }, request);
+      return transferToNode(this.#client, { nodeName: to!, kind, folder: targetDirectory }, request);
     };
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
 
   /** Throws a MoveRefusal if a volume was deleted or something else changed its directory. */
   #volumes(): Promise<readonly PersistentVolume[]> {
-    const read = async ({ name, fromFolder, toFolder }: MovingVolume): Promise<PersistentVolume> => {
+    const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
       const volume = await ifFound(this.#client.get(volumeResource, { name }));
-      if (volume !== undefined && [fromFolder, toFolder].includes(localFolderOf(volume))) return volume;
+      if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localFolderOf(volume))) return volume;
       throw new MoveRefusal(`the volume ${name} was deleted or restored during the move`);
     };
     return Promise.all(this.#status.volumes!.map(read));
@@ -225,10 +233,14 @@ export class Mover {
   /**
    * Sets the final location of a volume that this move holds, and unblocks its pods. Returns the volume, if it exists.
    */
-  async #release(name: string, toFolder: string, place: LocalVolumeLocation): Promise<PersistentVolume | undefined> {
+  async #release(
+    name: string,
+    targetDirectory: string,
+    place: LocalVolumeLocation,
+  ): Promise<PersistentVolume | undefined> {
     let volume = await ifFound(this.#client.get(volumeResource, { name }));
     if (volume === undefined) return undefined;
-    if (localFolderOf(volume) === toFolder && volume.metadata.annotations?.[localAnnotations.moving]) {
+    if (localFolderOf(volume) === targetDirectory && volume.metadata.annotations?.[localAnnotations.moving]) {
       volume = await this.#place(volume, { ...place, annotations: { [localAnnotations.moving]: null } });
     }
     const { namespace, name: claim } = volume.spec!.claimRef ?? {};

@@ -156,9 +156,9 @@ function ServerPaths({ node }: { readonly node: Node }) {
   return (
     <Card title={t.serverPaths}>
       <Facts
-        facts={paths.map(({ server, address, seenAs, isDirect }) => [
+        facts={paths.map(({ server, address, observedAddress, direct }) => [
           server,
-          `${seenAs} → ${address} · ${isDirect ? t.reachedDirectly : t.reachedByTunnel}`,
+          `${observedAddress} → ${address} · ${direct ? t.reachedDirectly : t.reachedByTunnel}`,
         ])}
       />
     </Card>
@@ -171,9 +171,14 @@ function PodPaths({ node }: { readonly node: Node }) {
   return (
     <Card title={t.podNetwork}>
       <Facts
-        facts={paths.map(({ nodes, hasMoreNodes, way, relay, mtu, isExposed }) => [
-          nodes.join(", ") + (hasMoreNodes ? ", …" : ""),
-          [t.podEncapsulations[way], relay && t.throughRelay(relay), mtu && `MTU ${mtu}`, isExposed && t.notEncrypted]
+        facts={paths.map(({ nodes, truncated, encapsulation, relay, mtu, unencrypted }) => [
+          nodes.join(", ") + (truncated ? ", …" : ""),
+          [
+            t.podEncapsulations[encapsulation],
+            relay && t.throughRelay(relay),
+            mtu && `MTU ${mtu}`,
+            unencrypted && t.notEncrypted,
+          ]
             .filter(Boolean)
             .join(" · "),
         ])}

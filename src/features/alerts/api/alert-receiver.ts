@@ -37,11 +37,11 @@ export interface SentAlert {
   readonly name: string;
   readonly namespace?: string;
   readonly summary: string;
-  readonly since: string;
+  readonly startTime: string;
 }
 
 const severity = { ...text, enum: ["warning", "critical"] };
-const alert = { id: text, code: text, severity, kind: text, name: text, summary: text, since: text };
+const alert = { id: text, code: text, severity, kind: text, name: text, summary: text, startTime: text };
 
 export const { reference: alertReceivers, definition: alertReceiverDefinition } = defineOwnKind<AlertReceiver>({
   kind: "AlertReceiver",

@@ -5,16 +5,16 @@ import { Channel } from "./channel.ts";
 import type { Payload } from "./formats.ts";
 import type { Alert } from "./tracker.ts";
 
-const since = "2026-01-01T00:00:00Z";
+const startTime = "2026-01-01T00:00:00Z";
 const alert = (name: string, more: Partial<Alert> = {}): Alert => ({
   id: name,
-  code: "NodeSilent",
+  code: "NodeNotReporting",
   severity: "critical",
   kind: "Node",
   name,
   summary: "It is silent.",
   description: "To do: start it.",
-  since,
+  startTime,
   ...more,
 });
 
@@ -83,7 +83,7 @@ test("a storm is one short message, and hides no problem of the cluster", async 
     status()
       .alerts!.map(({ code }) => code)
       .slice(49),
-  ).toEqual(["NodeSilent", "TooManyProblems"]);
+  ).toEqual(["NodeNotReporting", "TooManyProblems"]);
   expect(bodies(await during(60, [...storm, alert("m2")]))).toEqual([expect.stringContaining("Node m2")]);
 });
 

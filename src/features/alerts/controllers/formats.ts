@@ -31,7 +31,16 @@ const textBytesMax = 3_500;
 const json = { "Content-Type": "application/json" };
 
 export function alertOf(catalog: ProblemCatalog, problem: RootProblem, nowMs: number): Alert {
-  const { id, code, severity, object, since = formatTime(nowMs), detail, command, consequences = [] } = problem;
+  const {
+    id,
+    code,
+    severity,
+    object,
+    since: startTime = formatTime(nowMs),
+    detail,
+    command,
+    consequences = [],
+  } = problem;
   const { what, remedy } = catalog.explain(problem);
   const affected = consequences.map((each) => `${each.code} of ${each.object.kind} ${each.object.name}`).join(", ");
   const lines = [
@@ -40,7 +49,15 @@ export function alertOf(catalog: ProblemCatalog, problem: RootProblem, nowMs: nu
     `To do: ${short(remedy)}`,
     command && `Next: ${short(command)}`,
   ];
-  return { id, code, severity, ...object, summary: short(what), since, description: lines.filter(Boolean).join("\n") };
+  return {
+    id,
+    code,
+    severity,
+    ...object,
+    summary: short(what),
+    startTime,
+    description: lines.filter(Boolean).join("\n"),
+  };
 }
 
 /** Sanitizes and truncates text, which may come from containers and users. */
@@ -104,12 +121,12 @@ function alertmanagerAlerts(message: Message, { clusterId: cluster, nowMs }: Mes
     return [{ labels, annotations: { summary: greetings.test }, endsAt: formatTime(nowMs + 2 * 60_000) }];
   }
   const until = (endMs: number) => (alert: Alert) => {
-    const { id: problem, code: alertname, severity, kind, name, namespace, summary, description, since } = alert;
+    const { id: problem, code: alertname, severity, kind, name, namespace, summary, description, startTime } = alert;
     return {
       labels: { alertname, severity, cluster, kind, name, namespace, problem },
       annotations: { summary, description },
       // Alertmanager rejects an alert that ends before it starts, and a node's clock may be ahead.
-      startsAt: formatTime(Math.min(Date.parse(since) || nowMs, nowMs)),
+      startsAt: formatTime(Math.min(Date.parse(startTime) || nowMs, nowMs)),
       endsAt: formatTime(endMs),
     };
   };

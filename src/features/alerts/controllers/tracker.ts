@@ -112,7 +112,7 @@ export class AlertTracker {
       name: scope,
       summary: "There are too many problems to send individually.",
       description: '"agent status -o yaml" lists all of them.',
-      since: first.since,
+      startTime: first.startTime,
     };
     return [...known, ...fresh.slice(0, freeSlots), overflow];
   }

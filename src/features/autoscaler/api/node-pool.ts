@@ -19,7 +19,11 @@ export interface NodePoolSpec {
   readonly taints?: readonly Taint[];
   readonly price: number;
   readonly startTimeoutSeconds: number;
-  readonly scaleDown: { readonly idleSeconds: number; readonly cooldownSeconds: number; readonly belowPercent: number };
+  readonly scaleDown: {
+    readonly idleSeconds: number;
+    readonly cooldownSeconds: number;
+    readonly utilizationThresholdPercent: number;
+  };
   /** Exactly one provider must be set. */
   readonly provider: {
     readonly command?: { readonly name: string; readonly args?: readonly string[] };
@@ -52,7 +56,7 @@ export interface Machine {
   /** Also the name of the machine's Node. */
   readonly name: string;
   readonly state: (typeof machineStates)[number];
-  readonly since: string;
+  readonly lastTransitionTime: string;
   /** The machine's address, for providers with a fixed set of hosts. */
   readonly host?: string;
 }
@@ -107,11 +111,14 @@ const provider = object({
 const scaleDown = object({
   idleSeconds: described("How long a node must be unneeded before it is removed.", { ...count, default: 300 }),
   cooldownSeconds: described("How long after a scale-up no node is removed.", { ...count, default: 300 }),
-  belowPercent: described("Pods are moved only off nodes whose CPU and memory requests are below this percentage.", {
-    ...count,
-    maximum: 100,
-    default: 70,
-  }),
+  utilizationThresholdPercent: described(
+    "Pods are moved only off nodes whose CPU and memory requests are below this percentage.",
+    {
+      ...count,
+      maximum: 100,
+      default: 70,
+    },
+  ),
 });
 
 const spec = object(
@@ -144,10 +151,10 @@ const spec = object(
   ["maxNodes", "capacity", "provider"],
 );
 
-const machine = object({ name: text, state: { ...text, enum: [...machineStates] }, since: text, host }, [
+const machine = object({ name: text, state: { ...text, enum: [...machineStates] }, lastTransitionTime: text, host }, [
   "name",
   "state",
-  "since",
+  "lastTransitionTime",
 ]);
 
 export const { reference: nodePools, definition: nodePoolDefinition } = defineOwnKind<NodePool>({

@@ -24,8 +24,8 @@ export async function planScale(io: Io, { client }: Session, output: string | un
   const plan = planScaling(await view.facts(pools, new Map()));
   const nodes = pools.flatMap((pool) => rowsOf(pool, plan));
   const pendingPods = plan.unhelped.map(keyOf);
-  const obstacles = pendingPods.length > 0 ? plan.obstacles : [];
-  if (isDataFormat(output)) return io.out(formatData({ nodes, pendingPods, obstacles }, output));
+  const blockers = pendingPods.length > 0 ? plan.blockers : [];
+  if (isDataFormat(output)) return io.out(formatData({ nodes, pendingPods, blockers }, output));
   if (pools.length === 0) return io.out("The cluster has no NodePool. See docs/guides/autoscaling.md to create one.\n");
   const cells = nodes.map(({ pool, node, state, next, why }) => [pool, node, state || "-", next, why]);
   io.out(
@@ -33,7 +33,7 @@ export async function planScale(io: Io, { client }: Session, output: string | un
   );
   if (pendingPods.length === 0) return;
   const more = pendingPods.length > 1 ? ` and ${pendingPods.length - 1} more pods` : "";
-  io.out(`\nNo pool can add a node for ${pendingPods[0]}${more}:\n${obstacles.map((each) => `  ${each}\n`).join("")}`);
+  io.out(`\nNo pool can add a node for ${pendingPods[0]}${more}:\n${blockers.map((each) => `  ${each}\n`).join("")}`);
 }
 
 function rowsOf({ metadata: { name: pool = "" }, spec, status }: NodePool, { changes, kept }: ScalingPlan): NodeRow[] {

@@ -27,7 +27,7 @@ export interface AutoscalerOptions extends ClusterViewOptions {
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
 /** Keeps a deleted pool until its machines are gone. */
-const finalizer = "kubun.dev/machines";
+const finalizer = "kubun.dev/machine-cleanup";
 const periodMs = 10_000;
 /** Debounce interval, so that pods from one scale-up, which arrive one by one, share a plan. */
 const settleMs = 500;
@@ -97,7 +97,7 @@ export class NodeAutoscaler {
     this.#calls.follow(poolMachinesOf(pools), (name) => facts.nodes.has(name));
     await this.#updateNodes(pools, facts);
     for (const pod of plan.evictions) await this.#evict(pod);
-    const message = `No pool can add a node for this pod. ${plan.obstacles.join("; ")}`;
+    const message = `No pool can add a node for this pod. ${plan.blockers.join("; ")}`;
     for (const pod of plan.unhelped.slice(0, podEventsMax)) this.#tellPod(pod, "NotTriggerScaleUp", message);
     return { requeueAfterMs: periodMs };
   }

@@ -70,7 +70,7 @@ export class ClusterView {
 }
 
 const repositoryHostsOf = ({ status }: Backup): readonly string[] =>
-  (status?.repositories ?? []).flatMap(({ place }) => repositoryHostOf(place)?.nodeName ?? []);
+  (status?.repositories ?? []).flatMap(({ location }) => repositoryHostOf(location)?.nodeName ?? []);
 
 /** Local volume drivers use their own label keys, but the value is always the node name. */
 function namesInAffinity({ spec }: PersistentVolume): readonly string[] {

@@ -38,7 +38,7 @@ export interface Outcome {
 /** A machine's state transition. `Gone` removes it from its pool. */
 export interface Change {
   readonly pool: string;
-  readonly machine: Omit<Machine, "state" | "since">;
+  readonly machine: Omit<Machine, "state" | "lastTransitionTime">;
   readonly to: Machine["state"] | "Gone";
   /** One sentence, for an Event and for `agent plan --scale`. */
   readonly why: string;

@@ -45,7 +45,8 @@ function abortedStart(poolMachine: PoolMachine, { outcomes, nowMs }: ScalingFact
   const error = outcomes.get(machine.name)?.error;
   const failed = (why: string): Change => ({ ...changeOf(poolMachine, "Deleting", why), isFailure: true });
   if (error !== undefined) return failed(`the provider failed: ${error}`);
-  if (secondsSince(machine.since, nowMs) > timeout) return failed(`no node was ready within ${timeout} seconds`);
+  if (secondsSince(machine.lastTransitionTime, nowMs) > timeout)
+    return failed(`no node was ready within ${timeout} seconds`);
   return pool.metadata.deletionTimestamp ? changeOf(poolMachine, "Deleting", "the pool is being deleted") : undefined;
 }
 

@@ -23,7 +23,7 @@ export interface ScalingPlan extends ScaleUp, ScaleDown {
 const blockedNamesMax = 5;
 const backoff = { initialMs: 30_000, maxMs: 30 * 60_000 };
 /** Keeps new pods off a node that will be removed. Its value is the machine's state. */
-const unneededTaint = "kubun.dev/unneeded";
+const unneededTaint = "kubun.dev/scale-down-candidate";
 
 export function planScaling(facts: ScalingFacts): ScalingPlan {
   const brakes = brakesOf(facts);
@@ -85,13 +85,13 @@ export function plannedStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingF
   const sentences = blocked.slice(0, blockedNamesMax).map(({ name }) => `${name}: ${plan.blocked.get(name)}`);
   if (blocked.length > blockedNamesMax)
     sentences.push(`${blocked.length - blockedNamesMax} more machines cannot be deleted`);
-  const obstacles = [
+  const blockers = [
     { type: "Halted", reason: "TooManyNodesNotReady", message: plan.halts.get(pool.metadata.name!) ?? "" },
     { type: "DeletionBlocked", reason: "MachineKept", message: sentences.join("; ") },
   ];
   const now = formatTime(facts.nowMs);
   let { conditions } = status;
-  for (const blocker of obstacles) {
+  for (const blocker of blockers) {
     const isPresent = blocker.message !== "";
     if (!isPresent && !findCondition(conditions, blocker.type)) continue;
     const state = isPresent ? { status: "True" } : { status: "False", reason: "Resolved" };
@@ -115,7 +115,7 @@ export function statusAfter(
   );
   for (const { machine, to } of changes) {
     if (to === "Gone") machines.delete(machine.name);
-    else machines.set(machine.name, { ...machine, state: to, since: now });
+    else machines.set(machine.name, { ...machine, state: to, lastTransitionTime: now });
   }
   // Discard what was learned about the pool when its spec changes.
   const known = status.observedGeneration === metadata.generation ? status : {};

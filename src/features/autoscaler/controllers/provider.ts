@@ -100,7 +100,7 @@ export class ProviderCalls {
 
   /** Creates a single-use join token for a worker. */
   async #token({ pool, machine }: PoolMachine): Promise<string> {
-    const settings = { role: "worker", usesMax: 1, ttlMs: pool.spec.startTimeoutSeconds * 1000 };
+    const settings = { role: "worker", maxUses: 1, ttlMs: pool.spec.startTimeoutSeconds * 1000 };
     const response = await this.#options.client.raw("/kubun/v1/tokens", {
       method: "POST",
       headers: { "content-type": "application/json" },

@@ -89,7 +89,7 @@ function delayOf(
   if (!isInService(before!.machine)) return "its node has only just entered service";
   const timeout = pool.spec.startTimeoutSeconds;
   const ready = findCondition(nodes.get(machine.name)?.status?.conditions, "Ready");
-  if (secondsSince(ready?.lastTransitionTime ?? machine.since, nowMs) <= timeout) {
+  if (secondsSince(ready?.lastTransitionTime ?? machine.lastTransitionTime, nowMs) <= timeout) {
     return `its node has ${timeout} seconds to become ready`;
   }
   // After an outage, nodes come back one by one. The first nodes to return end the pool's halt, and the rest need time

@@ -98,7 +98,8 @@ function nextStep(
     return pods.length === 0 && node.spec?.unschedulable ? changeOf(candidate, "Deleting", "it is empty") : undefined;
   }
   const isDue =
-    is.isUrgent || (secondsSince(machine.since, nowMs) >= pool.spec.scaleDown.idleSeconds && !isCooling(pool, nowMs));
+    is.isUrgent ||
+    (secondsSince(machine.lastTransitionTime, nowMs) >= pool.spec.scaleDown.idleSeconds && !isCooling(pool, nowMs));
   return isDue && (pods.length === 0 || !is.isMoving) ? changeOf(candidate, "Draining", why) : undefined;
 }
 
@@ -131,9 +132,9 @@ function ruleAgainst(candidate: Candidate, poolSize: number, facts: ScalingFacts
   const { min, max } = limitsOf(pool);
   if (poolSize <= min) return `the pool must have ${min} nodes`;
   if (machine.state === "Draining") {
-    const isStuck = pods.length > 0 && secondsSince(machine.since, facts.nowMs) > drainSecondsMax;
+    const isStuck = pods.length > 0 && secondsSince(machine.lastTransitionTime, facts.nowMs) > drainSecondsMax;
     if (isStuck) return `its pods were not evicted within ${drainSecondsMax} seconds`;
-  } else if (pods.length > 0 && poolSize <= max && percent >= pool.spec.scaleDown.belowPercent) {
+  } else if (pods.length > 0 && poolSize <= max && percent >= pool.spec.scaleDown.utilizationThresholdPercent) {
     return `${percent.toFixed(0)}% of its resources are requested`;
   }
   // Ignore PodDisruptionBudgets while draining, because the drain itself briefly exhausts them. The API server still

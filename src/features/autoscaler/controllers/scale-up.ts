@@ -8,9 +8,9 @@ import { hostsOf } from "./hosts.ts";
 
 export interface ScaleUp {
   readonly changes: readonly Change[];
-  /** Pods that no pool can add a node for. `obstacles` gives each pool's reason. */
+  /** Pods that no pool can add a node for. `blockers` gives each pool's reason. */
   readonly unhelped: readonly Pod[];
-  readonly obstacles: readonly string[];
+  readonly blockers: readonly string[];
 }
 
 /** A node that a pool could add, and the pods that would run on it. */
@@ -47,8 +47,8 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surgin
     for (const { name, pods } of best.nodes) growth.add(best.pool, fill(facts, best.pool, name, pods), reasonFor(pods));
     rest = without(rest, best.nodes);
   }
-  const obstacles = pools.map((pool) => `${pool.metadata.name}: ${growth.blockerOf(pool) ?? "the pod would not fit"}`);
-  return { changes: growth.changes, unhelped: rest, obstacles };
+  const blockers = pools.map((pool) => `${pool.metadata.name}: ${growth.blockerOf(pool) ?? "the pod would not fit"}`);
+  return { changes: growth.changes, unhelped: rest, blockers };
 }
 
 /** Returns the nodes that this pool would need to fit as many pods as possible. The simulation is left unchanged. */

@@ -47,8 +47,10 @@ export const sequenceOfSnapshot = (snapshot: Snapshot): number => Number(tagOf(s
  *
  * @returns undefined for any other kind of target. `folder` is absent for the default inside the data directory.
  */
-export function repositoryHostOf(place: string): { readonly nodeName: string; readonly folder?: string } | undefined {
-  const [, nodeName, folder] = /^node:([^:]+)(?::(.+))?$/.exec(place) ?? [];
+export function repositoryHostOf(
+  location: string,
+): { readonly nodeName: string; readonly folder?: string } | undefined {
+  const [, nodeName, folder] = /^node:([^:]+)(?::(.+))?$/.exec(location) ?? [];
   return nodeName === undefined ? undefined : { nodeName, ...(folder && { folder }) };
 }
 
@@ -56,9 +58,9 @@ export const targetOnNode = (nodeName: string, folder?: string): string =>
   folder === undefined ? `node:${nodeName}` : `node:${nodeName}:${folder}`;
 
 /** Returns the URL or path of the repository `name` under a base URL or path. */
-export const repositoryUrl = (place: string, name: string): string =>
+export const repositoryUrl = (location: string, name: string): string =>
   // A B2 or Azure bucket without a path ends with a colon.
-  `${place.replace(/(?<!\/)\/+$/, "")}${place.endsWith(":") ? "" : "/"}${name}`;
+  `${location.replace(/(?<!\/)\/+$/, "")}${location.endsWith(":") ? "" : "/"}${name}`;
 
 export const hasBackupEnded = ({ status }: Backup): boolean => status !== undefined && status.phase !== "Running";
 
@@ -95,12 +97,12 @@ export function isBackupDamaged(backup: Backup): boolean {
   if (!error) return false;
   if (failed === undefined) return true;
   const hasFailed = (copy: StoredSnapshot) =>
-    failed.some(({ place, name }) => place === copy.place && name === copy.name);
+    failed.some(({ location, name }) => location === copy.location && name === copy.name);
   return partsOfBackup(backup).some((copies) => copies.every(hasFailed));
 }
 
-export const isCopyLost = ({ status }: Backup, { place, snapshotId }: SnapshotCopy): boolean =>
-  status?.lostCopies?.some((each) => each.place === place && each.snapshotId === snapshotId) === true;
+export const isCopyLost = ({ status }: Backup, { location, snapshotId }: SnapshotCopy): boolean =>
+  status?.lostCopies?.some((each) => each.location === location && each.snapshotId === snapshotId) === true;
 
 /** Returns true if some part of the backup has lost all of its copies. */
 export const isBackupLost = (backup: Backup): boolean =>
@@ -187,7 +189,8 @@ export function newestBackupOf(all: Iterable<Backup>, volumeNames: readonly stri
     return volumesIn(backup).every(({ node, copies }) =>
       copies.some(
         (copy) =>
-          !isCopyLost(backup, copy) && !failing.some(({ place, name }) => place === copy.place && name === node),
+          !isCopyLost(backup, copy) &&
+          !failing.some(({ location, name }) => location === copy.location && name === node),
       ),
     );
   };

@@ -39,7 +39,7 @@ export async function adoptRestoredBackup(
   nodeName: string,
 ): Promise<void> {
   const { name: backupName = "" } = backup.metadata;
-  const placeOf = (place: string) => (place === moved?.from ? moved.to : place);
+  const placeOf = (location: string) => (location === moved?.from ? moved.to : location);
   const secretName = { namespace: backupSecretNamespace, name: backup.spec.target.secretName };
   const stored = await ifFound(client.get(resourceReferences.secrets, secretName));
   // Node passwords are derived from the exact bytes in the stored Secret. Those may include whitespace, which the CLI
@@ -83,7 +83,7 @@ export async function adoptRestoredBackup(
     (await client.list(resourceReferences.persistentVolumes, {})).items.map(({ metadata }) => metadata.name),
   );
   const groups = Map.groupBy(
-    volumes.filter(({ name, hostPath, isExternal }) => present.has(name) && !hostPath && !isExternal),
+    volumes.filter(({ name, hostPath, external }) => present.has(name) && !hostPath && !external),
     ({ group }) => group,
   );
   const wanted: Restore[] = Array.from(groups.values(), (group, index) => ({
@@ -120,9 +120,9 @@ async function moveReaders(client: Client, to: string): Promise<void> {
   }
 }
 
-function withPlaces(status: BackupStatus, placeOf: (place: string) => string): BackupStatus {
-  const moved = <T extends { readonly place: string }>(all: readonly T[] = []) =>
-    all.map((each) => ({ ...each, place: placeOf(each.place) }));
+function withPlaces(status: BackupStatus, placeOf: (location: string) => string): BackupStatus {
+  const moved = <T extends { readonly location: string }>(all: readonly T[] = []) =>
+    all.map((each) => ({ ...each, location: placeOf(each.location) }));
   return {
     ...status,
     repositories: moved(status.repositories),

@@ -3,13 +3,13 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { type Backup, type BackupSchedule, type BackupStatus, newBackupRule } from "../api/index.ts";
 import { type BackupLeaveFacts, leaveBlockersOf } from "./leave-blockers.ts";
 
-const copy = (place: string) => ({ place, snapshotId: "1" });
-const backupAt = (places: readonly string[], status: Partial<BackupStatus> = {}) => ({
+const copy = (location: string) => ({ location, snapshotId: "1" });
+const backupAt = (locations: readonly string[], status: Partial<BackupStatus> = {}) => ({
   backups: [
     {
       metadata: { name: "monday" },
       spec: {},
-      status: { phase: "Completed", state: places.map(copy), ...status },
+      status: { phase: "Completed", state: locations.map(copy), ...status },
     } as Backup,
   ],
 });

@@ -50,9 +50,9 @@ function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
   };
   for (const backup of endedBackups(facts.backups).filter(({ status }) => status!.phase !== "Failed")) {
     const parts = partsOfBackup(backup).map((copies) =>
-      copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.place)),
+      copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.location)),
     );
-    if (!parts.some((copies) => copies.length > 0 && copies.every(({ place }) => isHere(place)))) continue;
+    if (!parts.some((copies) => copies.length > 0 && copies.every(({ location }) => isHere(location)))) continue;
     const remedy =
       'Create and verify a backup elsewhere, as with "agent backup create --to node:NODE:/DIRECTORY". Then keep the ' +
       'files of the old backups here with --force, or remove them with "agent backup delete".';

@@ -28,11 +28,11 @@ export async function backupMetrics({ clock, log }: World, { client }: { readonl
     "Time of the last successful verification, in Unix seconds; 0 if there is none",
   );
   const failed = registry.gauge("kubun_backup_failed", "1 if the last backup or verification failed");
-  const late = registry.gauge("kubun_backup_late", "1 if a scheduled backup is overdue");
+  const late = registry.gauge("kubun_backup_overdue", "1 if a scheduled backup is overdue");
   const lost = registry.gauge("kubun_backup_copy_lost", "1 if a copy is lost and no later backup has replaced it");
   for (const each of locations) {
     const labels = formatLabels({ location: each.location });
-    success.set(seconds(each.lastSuccessTime), labels);
+    success.set(seconds(each.lastSuccessfulTime), labels);
     verified.set(seconds(each.lastVerificationTime), labels);
     failed.set(Number(each.failed !== undefined || each.damaged !== undefined), labels);
     lost.set(Number(each.lost.length > 0), labels);

@@ -68,17 +68,17 @@ async function listStoredBackups(io: Io, from: string, options: Options): Promis
     name: tagOf(each, "backup"),
     time: each.time,
     clusterId: tagOf(each, "cluster"),
-    isFinished: !isEarly(each),
+    finished: !isEarly(each),
   }));
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
   io.out(
     formatTable(
       ["BACKUP", "AGE", "CLUSTER", "FINISHED"],
-      listed.map(({ name, time, clusterId, isFinished }) => [
+      listed.map(({ name, time, clusterId, finished }) => [
         name,
         isInFuture(time, Date.now()) ? "in the future" : formatAge(time, Date.now()),
         clusterId,
-        isFinished ? "yes" : "no",
+        finished ? "yes" : "no",
       ]),
     ),
   );

@@ -24,7 +24,11 @@ describe("a backup", () => {
     metadata: { name, labels: name.startsWith("s") ? { [serverLabel]: "" } : {} },
     status: { conditions: [{ type: "Ready", status: ready }] },
   });
-  const volume = (name: string, nodeName: string, annotations: object = { "local.kubun.dev/used": "once" }) => ({
+  const volume = (
+    name: string,
+    nodeName: string,
+    annotations: object = { "local.kubun.dev/first-used-at": "once" },
+  ) => ({
     metadata: { name, annotations },
     spec: {
       csi: { driver: localVolumeDriver, volumeHandle: name },
@@ -49,9 +53,9 @@ describe("a backup", () => {
 
   test("is stored on other nodes, servers first, and reuses existing repositories", () => {
     const placesOf = (facts: object) =>
-      plan({ volumes: [volume("v", "s2")], ...facts }).nodes[0]!.repositories.map(({ place }) => place);
+      plan({ volumes: [volume("v", "s2")], ...facts }).nodes[0]!.repositories.map(({ location }) => location);
     expect(placesOf({})).toEqual(["node:s3", "node:s1"]);
-    const earlier = [backup(1, { volumes: [{ node: "s2", copies: [{ place: "node:a" }] }] })];
+    const earlier = [backup(1, { volumes: [{ node: "s2", copies: [{ location: "node:a" }] }] })];
     expect(placesOf({ earlier })).toEqual(["node:a", "node:s3"]);
     expect(placesOf({ earlier, nodes: [node("s2"), node("s3"), node("a", "Unknown")] })).toEqual(["node:s3"]);
     const pooled = { ...node("a"), metadata: { name: "a", labels: { [nodePoolLabel]: "pool" } } };
@@ -109,7 +113,7 @@ describe("a schedule", () => {
   });
 
   test("is overdue ten minutes after the first scheduled time since its last complete backup", () => {
-    expect(plan([backup(1, { phase: "PartiallyFailed" }), backup(33)]).status.lateTime).toBe("2026-12-26T03:10:00Z");
+    expect(plan([backup(1, { phase: "PartiallyFailed" }), backup(33)]).status.overdueTime).toBe("2026-12-26T03:10:00Z");
   });
 
   test("verifies its first backup, and then one each week", () => {
@@ -159,15 +163,15 @@ describe("a schedule", () => {
 
   test("ignores a date in the future, and is due at its next scheduled time", () => {
     const ahead = backup(-30 * 24, { sequence: 1 });
-    const wrong = { lastScheduleTime: ahead.status!.startTime, lateTime: ahead.status!.startTime };
+    const wrong = { lastScheduleTime: ahead.status!.startTime, overdueTime: ahead.status!.startTime };
     const at = (hours: number, status: object) => {
       const schedule = { metadata: {}, spec: { schedule: "0 3 * * *", target }, status };
       return plan([ahead], {}, { schedule, nowMs: nowMs + hours * hourMs });
     };
     const { status, isDue } = at(0, wrong);
-    expect([isDue, status.lateTime]).toEqual([false, "2026-12-27T03:10:00Z"]);
+    expect([isDue, status.overdueTime]).toEqual([false, "2026-12-27T03:10:00Z"]);
     expect([at(14, status).isDue, at(15, status).isDue]).toEqual([false, true]);
-    expect(at(16, status).status.lateTime).toBe(status.lateTime);
+    expect(at(16, status).status.overdueTime).toBe(status.overdueTime);
   });
 
   test("keeps the backups with the highest sequence, whatever their dates", () => {
@@ -176,12 +180,12 @@ describe("a schedule", () => {
   });
 
   test("never replaces an intact backup with a lost one", () => {
-    const state = [{ place: "node:a", snapshotId: "1" }];
+    const state = [{ location: "node:a", snapshotId: "1" }];
     expect(discarded([backup(1, { state, lostCopies: state }), backup(2), backup(3)], { keep: none })).toEqual(["3h"]);
   });
 
   test("keeps lost backups and the newest copy that is not lost, because a disk may return", () => {
-    const copies = [{ place: "node:a", snapshotId: "1" }];
+    const copies = [{ location: "node:a", snapshotId: "1" }];
     const volumes = [
       { name: "other", copies },
       { name: "v", copies },
@@ -217,7 +221,7 @@ describe("a schedule", () => {
       [backup(1), verified(2, "damaged")],
       [verified(1, "damaged")],
     ];
-    expect(cases.map((each) => plan(each, { verifyEveryDays: 2 }).verify?.metadata.name)).toEqual([
+    expect(cases.map((each) => plan(each, { verificationIntervalDays: 2 }).verify?.metadata.name)).toEqual([
       "1h",
       undefined,
       "1h",
@@ -229,16 +233,20 @@ describe("a schedule", () => {
     [
       "no backup",
       [],
-      { lastScheduleTime: "2026-12-26T12:00:00Z", nextTime: "2026-12-27T03:00:00Z", lateTime: "2026-12-27T11:00:00Z" },
+      {
+        lastScheduleTime: "2026-12-26T12:00:00Z",
+        nextScheduleTime: "2026-12-27T03:00:00Z",
+        overdueTime: "2026-12-27T11:00:00Z",
+      },
     ],
-    ["an incomplete backup", [backup(0.5, { phase: "PartiallyFailed" })], { nextTime: "2026-12-26T12:30:00Z" }],
-    ["a failure dated in the future", [backup(-50, { phase: "Failed" })], { nextTime: "2026-12-26T12:15:00Z" }],
+    ["an incomplete backup", [backup(0.5, { phase: "PartiallyFailed" })], { nextScheduleTime: "2026-12-26T12:30:00Z" }],
+    ["a failure dated in the future", [backup(-50, { phase: "Failed" })], { nextScheduleTime: "2026-12-26T12:15:00Z" }],
     [
       "a slow failure",
       [backup(2, { phase: "Failed", completionTime: formatTime(nowMs) })],
-      { nextTime: "2026-12-26T12:15:00Z" },
+      { nextScheduleTime: "2026-12-26T12:15:00Z" },
     ],
-    ["a slow backup", [backup(2, { completionTime: formatTime(nowMs) })], { lateTime: "2026-12-27T07:00:00Z" }],
+    ["a slow backup", [backup(2, { completionTime: formatTime(nowMs) })], { overdueTime: "2026-12-27T07:00:00Z" }],
     ["several backups", [backup(30), backup(1), backup(50)], { lastScheduleTime: "2026-12-26T11:00:00Z" }],
     [
       "a canceled backup",
@@ -251,7 +259,7 @@ describe("a schedule", () => {
 
   test("remembers its times when its backups are gone, and explains an invalid schedule", () => {
     const time = formatTime(nowMs - hourMs);
-    const status = { lastScheduleTime: time, lastSuccessTime: time, lastVerificationTime: time };
+    const status = { lastScheduleTime: time, lastSuccessfulTime: time, lastVerificationTime: time };
     const statusOf = (schedule: string) =>
       plan([], {}, { schedule: { metadata: {}, spec: { schedule, target }, status } }).status;
     expect(statusOf("0 3 * * *")).toMatchObject(status);
@@ -422,7 +430,7 @@ describe("a namespace restore", () => {
     expect(planned[0]!.wanted.metadata.annotations).toEqual(annotations);
   });
 
-  test.each([{ claim: "victim/x" }, { claimUid: "2" }, { isReleased: true }])(
+  test.each([{ claim: "victim/x" }, { claimUid: "2" }, { released: true }])(
     "a claim receives only the volume that was bound to it: %j",
     (other) => {
       const objects = [object("PersistentVolumeClaim", { spec: { volumeName: "pv" } })];

@@ -229,13 +229,13 @@ export class Repositories implements Disposable {
     );
   }
 
-  async #reach({ place, name: owner }: RepositoryName, user: string, access: RepositoryAccess) {
+  async #reach({ location, name: owner }: RepositoryName, user: string, access: RepositoryAccess) {
     const name = repositoryDirectory(owner, this.generation);
-    const repositoryHost = repositoryHostOf(place);
-    if (repositoryHost === undefined) return { url: repositoryUrl(place, name), credentials: this.#credentials };
+    const repositoryHost = repositoryHostOf(location);
+    if (repositoryHost === undefined) return { url: repositoryUrl(location, name), credentials: this.#credentials };
     const { nodeName, folder } = repositoryHost;
     if (nodeName === user && folder !== undefined) return { url: repositoryUrl(folder, name), credentials: {} };
-    const key = `${keyOfRepository({ place, name })} ${user} ${access}`;
+    const key = `${keyOfRepository({ location, name })} ${user} ${access}`;
     const grant = this.#grants.getOrInsertComputed(key, () => this.#grant(nodeName, { folder, name, access }));
     try {
       return await grant;
@@ -272,13 +272,13 @@ export class Repositories implements Disposable {
         nodeName,
         address,
         port,
-        isBehindNat: serverPathsOf(node).some(({ seenAs }) => seenAs !== address),
+        isBehindNat: serverPathsOf(node).some(({ observedAddress }) => observedAddress !== address),
       },
     };
   }
 }
 
-export const labelOf = ({ place, name }: RepositoryName): string => `the repository ${name} in ${place}`;
+export const labelOf = ({ location, name }: RepositoryName): string => `the repository ${name} in ${location}`;
 
 export const hasReason = (error: unknown, ...reasons: readonly ResticError["reason"][]): boolean =>
   error instanceof ResticError && reasons.includes(error.reason);

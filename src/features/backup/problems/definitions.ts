@@ -26,7 +26,7 @@ export const backupProblemDefinitions = {
     remedy:
       'Treat whoever can write to this backup target as compromised. Put the original repository back, or back up to another target with "agent backup create --to".',
   },
-  BackupLate: {
+  BackupOverdue: {
     severity: "critical",
     what: "The schedule {name} is overdue for a complete backup to {location}.",
     remedy:
@@ -44,14 +44,14 @@ export const backupProblemDefinitions = {
   },
   BackupCopyLost: {
     severity: "critical",
-    what: "Copies of the backup {name} are missing from {places}. Affected backups: {count}.",
+    what: "Copies of the backup {name} are missing from {locations}. Affected backups: {count}.",
     remedy:
       "If a disk is not mounted, mount it. Otherwise create a new backup. The cluster does this automatically, unless a whole directory is missing or the schedule is suspended.",
   },
   BackupCopyUnchecked: {
     severity: "warning",
     dependsOn: nodeDown,
-    what: "The cluster cannot check whether the backups in {place} still exist.",
+    what: "The cluster cannot check whether the backups in {location} still exist.",
     remedy:
       'Make the backup target reachable again. The cluster rechecks automatically. To stop using this target, delete its backups with "agent delete backup.kubun.dev NAME".',
   },
@@ -93,7 +93,7 @@ export const backupProblemDefinitions = {
     remedy:
       'Fix the cause, and the restore continues automatically. To cancel it, run "agent delete restore.kubun.dev {name}".',
   },
-  RestoreLeftOut: {
+  RestoreSkippedData: {
     severity: "warning",
     what: "A restore from the backup {backup} skipped some data.",
     remedy:

@@ -21,7 +21,7 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     remedy:
       '이 백업 대상에 쓸 수 있는 주체가 침해되었다고 간주하세요. 원래 저장소를 되돌려 놓거나 "agent backup create --to"로 다른 대상에 백업하세요.',
   },
-  BackupLate: {
+  BackupOverdue: {
     what: "{name} 일정이 {location}에 완전한 백업을 제때 만들지 못했습니다.",
     remedy:
       '"agent backup list"로 백업이 실패했는지, 아직 실행 중인지 확인하세요. 멈춘 백업은 "agent backup delete"로 끝낼 수 있습니다.',
@@ -35,12 +35,12 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     remedy: '원인을 없애고 "agent backup verify"를 실행하세요. 데이터가 손상되었다면 즉시 다른 곳에 백업하세요.',
   },
   BackupCopyLost: {
-    what: "{places}에서 {name} 백업의 사본이 사라졌습니다. 영향을 받은 백업: {count}개.",
+    what: "{locations}에서 {name} 백업의 사본이 사라졌습니다. 영향을 받은 백업: {count}개.",
     remedy:
       "디스크가 마운트되지 않았다면 마운트하세요. 그렇지 않으면 새 백업을 만드세요. 디렉터리 전체가 사라졌거나 일정이 일시 중지된 경우가 아니면 클러스터가 스스로 새 백업을 만듭니다.",
   },
   BackupCopyUnchecked: {
-    what: "클러스터가 {place}의 백업이 아직 있는지 확인할 수 없습니다.",
+    what: "클러스터가 {location}의 백업이 아직 있는지 확인할 수 없습니다.",
     remedy:
       '백업 대상에 다시 연결할 수 있게 하세요. 클러스터가 스스로 다시 확인합니다. 이 대상을 포기하려면 "agent delete backup.kubun.dev NAME"으로 그 백업을 삭제하세요.',
   },
@@ -74,7 +74,7 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     what: "{backup} 백업의 복원이 진행되지 않습니다.",
     remedy: '원인을 없애면 자동으로 계속됩니다. "agent delete restore.kubun.dev {name}"을 실행하면 복원을 포기합니다.',
   },
-  RestoreLeftOut: {
+  RestoreSkippedData: {
     what: "{backup} 백업의 복원에서 일부가 빠졌습니다.",
     remedy:
       '메시지에 나온 항목이 필요하면 복원하세요. 그런 다음 "agent delete restore.kubun.dev {name}" 명령으로 이 문제를 끝내세요.',

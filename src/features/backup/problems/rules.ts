@@ -59,9 +59,9 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     }
     for (const { metadata, status } of late) {
       yield {
-        code: "BackupLate",
+        code: "BackupOverdue",
         ...described("BackupSchedule", metadata, "kubun.dev"),
-        since: status!.lateTime,
+        since: status!.overdueTime,
         parameters,
       };
     }
@@ -102,7 +102,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   for (const { metadata, spec, status } of restores.filter(hasUnseenWarnings)) {
     const parameters = { backup: spec.backupName };
     const detail = status!.warnings!.join("; ");
-    yield { code: "RestoreLeftOut", ...described("Restore", metadata, "kubun.dev"), parameters, detail };
+    yield { code: "RestoreSkippedData", ...described("Restore", metadata, "kubun.dev"), parameters, detail };
   }
   for (const { metadata, spec, status } of restores) {
     if (status?.error === undefined) continue;
@@ -120,23 +120,23 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
 function* copyProblems({ location, lost, unchecked, datedInFuture }: LocationSurvey): Iterable<BackupFinding> {
   const objectOf = (backup: Backup) => described("Backup", backup.metadata, "kubun.dev");
   if (lost[0] !== undefined) {
-    const places = [...new Set(lost.flatMap(({ status }) => status!.lostCopies!.map(({ place }) => place)))];
+    const locations = [...new Set(lost.flatMap(({ status }) => status!.lostCopies!.map(({ location }) => location)))];
     const flags = `--to ${location}${location === otherNodes ? "" : " --recreate"}`;
     yield {
       code: "BackupCopyLost",
       severity: isBackupLost(lost[0]) ? "critical" : "warning",
       ...objectOf(lost[0]),
-      parameters: { location, places: places.join(", "), count: lost.length },
+      parameters: { location, locations: locations.join(", "), count: lost.length },
       command: `agent backup create ${flags}`,
     };
   }
   const repositories = unchecked.flatMap((backup) =>
     backup.status!.uncheckedRepositories!.map((each) => ({ ...each, backup })),
   );
-  for (const [place, [first]] of Map.groupBy(repositories, (each) => each.place)) {
+  for (const [location, [first]] of Map.groupBy(repositories, (each) => each.location)) {
     const { backup, error: detail } = first!;
-    const node = repositoryHostOf(place)?.nodeName;
-    yield { code: "BackupCopyUnchecked", ...objectOf(backup), part: place, node, parameters: { place }, detail };
+    const node = repositoryHostOf(location)?.nodeName;
+    yield { code: "BackupCopyUnchecked", ...objectOf(backup), part: location, node, parameters: { location }, detail };
   }
   if (datedInFuture[0] !== undefined) {
     const parameters = { location, time: timeOfBackup(datedInFuture[0]) };

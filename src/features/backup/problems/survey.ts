@@ -19,7 +19,7 @@ export interface LocationSurvey {
   readonly unchecked: readonly Backup[];
   readonly datedInFuture: readonly Backup[];
   readonly late: readonly BackupSchedule[];
-  readonly lastSuccessTime: string | undefined;
+  readonly lastSuccessfulTime: string | undefined;
   readonly lastVerificationTime: string | undefined;
 }
 
@@ -49,8 +49,10 @@ export function surveyBackups(
       lost: unreplacedLosses(ended),
       unchecked: ended.filter(({ status }) => status!.uncheckedRepositories?.length),
       datedInFuture: ended.filter((each) => isInFuture(timeOfBackup(each), nowMs)),
-      late: schedules.filter(({ spec, status }) => !spec.suspend && (parseTime(status?.lateTime) ?? Infinity) <= nowMs),
-      lastSuccessTime: success && timeOfBackup(success),
+      late: schedules.filter(
+        ({ spec, status }) => !spec.suspend && (parseTime(status?.overdueTime) ?? Infinity) <= nowMs,
+      ),
+      lastSuccessfulTime: success && timeOfBackup(success),
       lastVerificationTime: verifiedTimes.filter(Boolean).sort().at(-1),
     };
   });

@@ -102,8 +102,8 @@ const columnsOfSchedules = (): readonly Column<BackupSchedule>[] => [
   {
     title: t.lastBackup,
     width: 150,
-    value: ({ status }) => status?.lastSuccessTime,
-    cell: ({ status }) => <Age time={status?.lastSuccessTime} />,
+    value: ({ status }) => status?.lastSuccessfulTime,
+    cell: ({ status }) => <Age time={status?.lastSuccessfulTime} />,
   },
   locationColumn(),
 ];

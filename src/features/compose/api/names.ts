@@ -18,7 +18,7 @@ export const composeAnnotations = {
   /** Comma-separated services that must be stopped after this workload. */
   dependsOn: "compose.kubun.dev/depends-on",
   /** Comma-separated `SERVICE=CONDITION` pairs that `start` waits for. */
-  awaits: "compose.kubun.dev/awaits",
+  awaits: "compose.kubun.dev/wait-for",
   /** The number of replicas that `start` gives a stopped Deployment. */
   replicas: "compose.kubun.dev/replicas",
   /** On a workload, its `ImageFacts` as JSON. */

@@ -13,17 +13,17 @@ export function formatPodPaths(
   const paths = all.flatMap(({ name, podNetwork = [] }) => podNetwork.map((path) => ({ ...path, name })));
   if (paths.length === 0) return "";
   const rows = paths
-    .sort((a, b) => Number(a.way === "routes") - Number(b.way === "routes"))
+    .sort((a, b) => Number(a.encapsulation === "routes") - Number(b.encapsulation === "routes"))
     .slice(0, rowsMax)
-    .map(({ name, nodes, hasMoreNodes, way, relay, mtu, isExposed }) => [
+    .map(({ name, nodes, truncated, encapsulation, relay, mtu, unencrypted }) => [
       name,
-      nodes.join(",") + (hasMoreNodes ? ",..." : ""),
-      way + (relay ? ` through ${relay}` : "") + (isExposed ? ", not encrypted" : ""),
+      nodes.join(",") + (truncated ? ",..." : ""),
+      encapsulation + (relay ? ` through ${relay}` : "") + (unencrypted ? ", not encrypted" : ""),
       `${mtu ?? "-"}`,
     ]);
   return (
     `\n${formatTable(["PODS OF", "REACH", "POD NETWORK", "MTU"], rows)}` +
     (paths.length > rowsMax ? `${paths.length - rowsMax} more paths are shown with -o yaml.\n` : "") +
-    (paths.some(({ isExposed }) => isExposed) ? paragraph("", warning) : "")
+    (paths.some(({ unencrypted }) => unencrypted) ? paragraph("", warning) : "")
   );
 }

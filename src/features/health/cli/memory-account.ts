@@ -23,7 +23,7 @@ const sections: readonly (readonly [title: string, Readonly<Record<string, (labe
       {
         kubun_store_value_bytes: () => "the store",
         kubun_store_history_bytes: () => "the store, older versions",
-        kubun_log_bytes: () => "the Raft log",
+        kubun_raft_log_bytes: () => "the Raft log",
         kubun_watch_cache_bytes: (resource) => `the watch cache of ${resource}`,
         kubun_cache_bytes: (name) => `the cache ${name}`,
       },

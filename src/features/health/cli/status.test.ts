@@ -42,7 +42,7 @@ test("the node and the API server respond", () => {
     version: "v1.36.0",
     ready: false,
     failing: ["[-]etcd failed"],
-    isStale: false,
+    stale: false,
     nodes: [line],
     unread: ["secrets"],
     pods,
@@ -102,7 +102,7 @@ test("warns about a single point of failure, and shows nodes as Unknown without 
     version: "v1",
     ready: true,
     failing: [],
-    isStale: false,
+    stale: false,
     nodes,
     unread: [],
     pods,
@@ -112,7 +112,7 @@ test("warns about a single point of failure, and shows nodes as Unknown without 
   expect(shown({})).toEndWith("\nNo problems.\n");
   expect(shown({ onlyVoter: "n1" })).toContain("\nNo problems.\nThe cluster is not highly available: while n1 is down");
   expect(shown({ unread: ["pods"] })).toEndWith("\nNo problems in this namespace.\n");
-  expect(shown({ ready: false, isStale: true })).toContain("n1     Unknown");
+  expect(shown({ ready: false, stale: true })).toContain("n1     Unknown");
 });
 
 test("a component's suggested command is neither wrapped nor joined to the next cause", () => {

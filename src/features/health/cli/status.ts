@@ -71,7 +71,7 @@ export interface ClusterStatus {
   /** The /readyz checks that failed. */
   readonly failing: readonly string[];
   /** The server has no leader, so node and pod data may be outdated. */
-  readonly isStale: boolean;
+  readonly stale: boolean;
   /** Set if the cluster has several nodes but only one voter, which is a single point of failure. */
   readonly onlyVoter?: string;
   /** Workers that cannot be promoted to servers until they can connect to and from every server. */
@@ -85,7 +85,7 @@ export interface ClusterStatus {
 export interface NodeLine {
   readonly name: string;
   readonly ready: boolean;
-  readonly isCordoned?: true;
+  readonly cordoned?: true;
   readonly address: string;
   readonly version: string;
   readonly runtime: string;
@@ -157,9 +157,7 @@ export async function collectStatus(io: Io, catalog: ProblemCatalog, options: Co
   const notReady = cluster?.ready === false ? `not ready: ${cluster.failing.join("; ") || "/readyz fails"}` : undefined;
   // A store without a leader explains every failed request, and without a kubeconfig no request was sent.
   const observed =
-    isLeaderless || cluster?.isStale || lacksKubeconfig
-      ? {}
-      : { apiFailure: problem ?? notReady, unread: unread ?? [] };
+    isLeaderless || cluster?.stale || lacksKubeconfig ? {} : { apiFailure: problem ?? notReady, unread: unread ?? [] };
   const problems = explainAll(
     catalog,
     catalog.find({ ...state, members, localNode, ...observed }, { nowMs: Date.now(), namespace: options.namespace }),
@@ -317,7 +315,7 @@ async function clusterStatus(
     version: version.gitVersion,
     ready: readyz.ready,
     failing: readyz.text.split("\n").filter((line) => line.startsWith("[-]")),
-    isStale: isLeaderless,
+    stale: isLeaderless,
     ...(voters.length === 1 && members.length > 1 && { onlyVoter: voters[0]!.name }),
     ...(awaitingPeering.length > 0 && { awaitingPeering }),
     nodes: (state.nodes ?? []).map(nodeLine),
@@ -333,7 +331,7 @@ function nodeLine(node: Node): NodeLine {
   return {
     name: node.metadata.name ?? "",
     ready: isConditionTrue(status?.conditions, "Ready"),
-    ...(node.spec?.unschedulable && { isCordoned: true as const }),
+    ...(node.spec?.unschedulable && { cordoned: true as const }),
     address: internalAddressOf(node) ?? "",
     version: status?.nodeInfo?.kubeletVersion ?? "",
     runtime: status?.nodeInfo?.containerRuntimeVersion ?? "",
@@ -460,7 +458,7 @@ function formatWorker({ pods, reachesApi, servers }: WorkerStatus, components: A
 function formatCluster({
   apiAddress,
   failing,
-  isStale,
+  stale,
   nodes,
   pods,
   ready,
@@ -470,19 +468,19 @@ function formatCluster({
 }: ClusterStatus): string {
   const rows = nodes.map((each) => [
     each.name,
-    (isStale ? "Unknown" : each.ready ? "Ready" : "NotReady") + (each.isCordoned ? ",SchedulingDisabled" : ""),
+    (stale ? "Unknown" : each.ready ? "Ready" : "NotReady") + (each.cordoned ? ",SchedulingDisabled" : ""),
     each.address,
     each.version,
     each.runtime,
   ]);
   const tunnelled = nodes
-    .filter(({ serverPaths }) => serverPaths?.some(({ isDirect }) => !isDirect))
+    .filter(({ serverPaths }) => serverPaths?.some(({ direct }) => !direct))
     .map(({ name }) => name);
   return (
     line("API server", `${server}, ${version}, ${ready ? "ready" : "NOT READY"}`) +
     failing.map((each) => line("", each)).join("") +
     (apiAddress ? line("API address", `${apiAddress.address}, held by ${apiAddress.holder}`) : "") +
-    line("Pods", `${countPods(pods)}${isStale ? ", when this server last heard of them" : ""}`) +
+    line("Pods", `${countPods(pods)}${stale ? ", when this server last heard of them" : ""}`) +
     (tunnelled.length > 0 ? line("Tunnels", `servers reach ${formatNames(tunnelled)} through reverse tunnels`) : "") +
     (unread.length > 0 ? line("Not read", unread.join(", ")) : "") +
     (rows.length > 0 ? `\n${formatTable(["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME"], rows)}` : "")

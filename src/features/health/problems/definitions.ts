@@ -37,7 +37,7 @@ export const healthProblemDefinitions = {
     remedy:
       'Run "agent status" on another server first, because this one may only be cut off. Otherwise start the servers that are down: {needed} of the {voters} voters must run and reach each other. If they have new addresses, see "agent member update --help". If they are permanently lost, see "agent recover --help".',
   },
-  ServerCutOff: {
+  ServerPartitioned: {
     severity: "critical",
     what: "Server {name} is cut off from the store, which is still working on the other servers.",
     remedy:
@@ -68,7 +68,7 @@ export const healthProblemDefinitions = {
     what: "Worker {name} cannot use the API servers. This does not stop the pods that are running.",
     remedy: 'Check the network between this machine and the servers, and run "agent status" on a server.',
   },
-  NodeSilent: {
+  NodeNotReporting: {
     severity: "critical",
     dependsOn: ["AgentDown", "ComponentStarting", "ComponentUnhealthy", "HealthUnknown"],
     what: "Node {name} has stopped reporting. Pods on it: {pods}.",
@@ -87,13 +87,13 @@ export const healthProblemDefinitions = {
     remedy:
       'Restore its network connection. If the machine will stay off, run "kubectl label node {name} kubun.dev/keep-pods-".',
   },
-  NodeNotReturned: {
+  NodeNotReconnected: {
     severity: "critical",
     what: "Worker {name} has not returned since the cluster was restored. Pods on it: {pods}.",
     remedy:
       'Start its machine. If it is already running, stop its agent and run "agent join SERVER --token-file FILE" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
   },
-  NodeMustJoin: {
+  NodeMustRejoin: {
     severity: "critical",
     what: "Node {name} cannot return to the restored cluster by itself. Pods on it: {pods}.",
     remedy:
@@ -153,7 +153,7 @@ export const healthProblemDefinitions = {
     what: "Node {name} has too many processes and is evicting pods.",
     remedy: "Find the pod that starts them, or raise kernel.pid_max.",
   },
-  CertificateEnds: {
+  CertificateExpiring: {
     severity: "critical",
     dependsOn: nodeDown,
     what: "Certificates on node {name} have expired or will expire soon.",
@@ -170,7 +170,7 @@ export const healthProblemDefinitions = {
     what: "Certificates on node {name} are not valid yet.",
     remedy: "Set the clocks of all nodes, and turn on NTP.",
   },
-  AuthorityEnds: {
+  CaExpiring: {
     severity: "warning",
     what: "A CA certificate on node {name} expires within a year.",
     remedy: 'Rotate it with "agent certs rotate --authority".',
@@ -181,7 +181,7 @@ export const healthProblemDefinitions = {
     remedy:
       "Repair the target, or start the servers with another --snapshot-target or other credentials. The leader retries within 15 minutes, and immediately on startup.",
   },
-  ScheduledSnapshotLate: {
+  ScheduledSnapshotOverdue: {
     severity: "critical",
     what: "A scheduled snapshot of the store is late.",
     remedy: "Start all servers with the same --snapshot-schedule, and check that they can reach the snapshot target.",

@@ -22,7 +22,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy:
       '이 서버만 고립되었을 수 있으니 먼저 다른 서버에서 "agent status"를 실행하세요. 그렇지 않다면 중지된 서버를 시작하세요. 투표 멤버 {voters}개 중 {needed}개가 실행 중이고 서로 통신할 수 있어야 합니다. 주소가 바뀌었다면 "agent member update --help"를, 복구할 수 없다면 "agent recover --help"를 참고하세요.',
   },
-  ServerCutOff: {
+  ServerPartitioned: {
     what: "{name} 서버가 저장소에서 고립되었습니다. 저장소는 다른 서버에서 정상 동작합니다.",
     remedy:
       '{name} 서버와 다른 서버 사이에 저장소 포트(--peer-port, 2380/tcp)를 양방향으로 허용하세요. 그동안은 {server}에서 "agent status"를 실행하세요. 클러스터를 복구(recover)하지 마세요.',
@@ -46,7 +46,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "워커 {name}이(가) 서버의 API를 사용할 수 없습니다. 실행 중인 파드는 계속 실행됩니다.",
     remedy: '이 머신과 서버 사이의 네트워크를 확인하고, 서버에서 "agent status"를 실행하세요.',
   },
-  NodeSilent: {
+  NodeNotReporting: {
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
     remedy: '머신이 켜져 있고 서버에 연결되는지 확인하세요. 해당 머신에서 "agent status"와 "agent check"를 실행하세요.',
   },
@@ -59,12 +59,12 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy:
       '연결을 복구하세요. 머신을 다시 켜지 않을 경우 "kubectl label node {name} kubun.dev/keep-pods-"를 실행하세요.',
   },
-  NodeNotReturned: {
+  NodeNotReconnected: {
     what: "클러스터를 복원한 뒤 {name} 워커가 돌아오지 않았습니다. 이 노드의 파드: {pods}개.",
     remedy:
       '머신을 켜세요. 이미 실행 중이면 그 머신에서 에이전트를 멈추고 "agent join SERVER --token-file FILE"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
   },
-  NodeMustJoin: {
+  NodeMustRejoin: {
     what: "{name} 노드는 복원된 클러스터에 스스로 돌아올 수 없습니다. 이 노드의 파드: {pods}개.",
     remedy:
       '그 머신에서 에이전트를 멈추고 "agent join SERVER --token-file FILE"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
@@ -108,7 +108,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "{name} 노드에 프로세스가 너무 많아 파드를 축출하고 있습니다.",
     remedy: "프로세스를 만드는 파드를 찾거나 kernel.pid_max를 높이세요.",
   },
-  CertificateEnds: {
+  CertificateExpiring: {
     what: "{name} 노드의 인증서가 곧 만료되거나 이미 만료되었습니다.",
     remedy: "노드를 시작하세요. 서버에 연결되면 인증서를 갱신합니다.",
   },
@@ -120,7 +120,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "{name} 노드의 인증서가 아직 유효하지 않습니다.",
     remedy: "모든 노드의 시계를 맞추고 NTP를 켜세요.",
   },
-  AuthorityEnds: {
+  CaExpiring: {
     what: "{name} 노드의 인증 기관이 1년 안에 만료됩니다.",
     remedy: '"agent certs rotate --authority"로 교체하세요.',
   },
@@ -129,7 +129,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy:
       "대상을 고치거나, 다른 --snapshot-target 또는 다른 키로 서버를 시작하세요. 리더는 15분 안에, 그리고 시작할 때 바로 다시 시도합니다.",
   },
-  ScheduledSnapshotLate: {
+  ScheduledSnapshotOverdue: {
     what: "저장소의 예약된 스냅샷이 늦어지고 있습니다.",
     remedy: "모든 서버를 같은 --snapshot-schedule로 시작하고, 서버가 대상에 연결되는지 확인하세요.",
   },

@@ -49,7 +49,7 @@ export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin 
       }
       const name = classNameOf(ingress);
       if (name === undefined || classes.get(name) !== undefined || classes.get(ownClassName) === undefined) return;
-      const remedy = `kubectl annotate ingressclass ${ownClassName} kubun.dev/also-serves=${name}`;
+      const remedy = `kubectl annotate ingressclass ${ownClassName} kubun.dev/class-aliases=${name}`;
       warn(
         `there is no IngressClass ${name}, so no controller serves this Ingress; to let kubun serve it, run "${remedy}"`,
       );
@@ -69,23 +69,23 @@ function warnOfPaths(ingress: Ingress, ofNamespace: readonly Ingress[], warn: Ad
 }
 
 function warnOf(verdicts: readonly AnnotationVerdict[], warn: AdmissionRequest["warn"]): void {
-  for (const each of verdicts) if (each.outcome !== "honoured") warn(verdictMessage(each));
+  for (const each of verdicts) if (each.outcome !== "honored") warn(verdictMessage(each));
 }
 
 function checkSettings({ name, object, warn }: AdmissionRequest): void {
   const { verdicts } = readSettings(object as IngressClass);
   if (name !== ownClassName) {
-    const why = `proxy settings are read only from the IngressClass ${ownClassName}`;
+    const message = `proxy settings are read only from the IngressClass ${ownClassName}`;
     const own = verdicts.filter((each) => each.name.startsWith("kubun.dev/"));
     return warnOf(
-      own.map((each) => ({ ...each, outcome: "ignored", why })),
+      own.map((each) => ({ ...each, outcome: "ignored", message })),
       warn,
     );
   }
   const errors = verdicts
     .filter(({ outcome }) => outcome === "refused")
-    .map(({ name: key, why = "" }) =>
-      invalidValue(`metadata.annotations[${key}]`, object!.metadata.annotations![key], why),
+    .map(({ name: key, message = "" }) =>
+      invalidValue(`metadata.annotations[${key}]`, object!.metadata.annotations![key], message),
     );
   if (errors.length > 0) throw invalid({ group: ingressClasses.group, kind: "IngressClass", name }, errors);
   warnOf(verdicts, warn);

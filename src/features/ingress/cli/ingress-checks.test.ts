@@ -26,7 +26,7 @@ test("an annotation that would disable a route fails, and one without effect is 
     expect.stringMatching(/^failed b\/web: .*server-snippet/),
     expect.stringMatching(/^warning c\/web: .*proxy-buffer-size/),
     expect.stringMatching(/^failed d\/web: the host a.test belongs to the namespace a.*HostClaim/),
-    expect.stringMatching(/^warning .*kubun.dev\/also-serves=nginx$/),
+    expect.stringMatching(/^warning .*kubun.dev\/class-aliases=nginx$/),
   ]);
 });
 

@@ -20,7 +20,7 @@ export function checkIngresses(ingresses: readonly Ingress[], settings: readonly
     const verdicts: readonly UnnamedResult[] = [
       ...annotationsOfIngress(ingress).verdicts.flatMap((each): readonly UnnamedResult[] => {
         const message = `${key}: ${verdictMessage(each)}`;
-        if (each.outcome === "honoured") return [];
+        if (each.outcome === "honored") return [];
         return each.outcome === "refused"
           ? [{ status: "failed", message, remedy: "Fix it, or protect the route another way and remove it." }]
           : [{ status: "warning", message, remedy: "Remove it if the application does not depend on it." }];
@@ -52,7 +52,7 @@ function checkClasses(ingresses: readonly Ingress[]): readonly UnnamedResult[] {
     .filter((name) => name !== ownClassName)
     .toSorted();
   if (names.length === 0) return [];
-  const command = `agent annotate ingressclass ${ownClassName} kubun.dev/also-serves=`;
+  const command = `agent annotate ingressclass ${ownClassName} kubun.dev/class-aliases=`;
   if (names.length === 1) {
     return [
       {

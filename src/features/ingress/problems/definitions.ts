@@ -14,7 +14,7 @@ export const ingressProblemDefinitions = {
     what: "The Ingress routes to port {port} of the Service {service}, which has no such port.",
     remedy: "Use the Service's port, not the container's.",
   },
-  IngressHostTaken: {
+  IngressHostConflict: {
     severity: "critical",
     what: "A host of the {kind} belongs to another namespace.",
     remedy:
@@ -36,12 +36,12 @@ export const ingressProblemDefinitions = {
     what: "The {kind} returns 503, because kubun cannot enforce its annotation {subject}.",
     remedy: "Correct the annotation. Remove it only if the route is safe without it.",
   },
-  RouteDataUnusable: {
+  RouteReferenceInvalid: {
     severity: "critical",
     what: "The {kind} returns 503, because the {subject} cannot be used.",
     remedy: "Create or fix that object, or reference another one in the annotation.",
   },
-  RoutePortTaken: {
+  RoutePortConflict: {
     severity: "critical",
     what: "The {kind} receives no requests on a port that the LoadBalancer Service {subject} uses.",
     remedy: "Move one of them to another port, or let the application behind the Service handle the {kind}.",

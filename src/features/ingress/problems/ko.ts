@@ -11,7 +11,7 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
     what: "인그레스가 {service} 서비스에 없는 {port} 포트를 가리킵니다.",
     remedy: "컨테이너가 아닌 서비스의 포트를 지정하세요.",
   },
-  IngressHostTaken: {
+  IngressHostConflict: {
     what: "{kind}의 호스트가 다른 네임스페이스에 속해 있습니다.",
     remedy:
       "다른 호스트를 선택하세요. 관리자는 해당 HostClaim의 spec.sharedWith에 {namespace} 네임스페이스를 추가하거나, 쓰이지 않는 HostClaim을 삭제할 수 있습니다.",
@@ -29,11 +29,11 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
     what: "kubun이 {subject} 어노테이션을 적용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
     remedy: "어노테이션을 고치세요. 없어도 경로가 안전할 때만 제거하세요.",
   },
-  RouteDataUnusable: {
+  RouteReferenceInvalid: {
     what: "{subject}을(를) 사용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
     remedy: "해당 오브젝트를 만들거나 고치세요. 또는 어노테이션에 다른 오브젝트를 지정하세요.",
   },
-  RoutePortTaken: {
+  RoutePortConflict: {
     what: "{subject} 로드 밸런서가 차지한 포트에서는 {kind}이(가) 요청을 받지 못합니다.",
     remedy: "둘 중 하나에 다른 포트를 지정하거나, 로드 밸런서 뒤의 프로그램이 {kind}을(를) 처리하게 하세요.",
   },

@@ -29,11 +29,11 @@ export function* ingressProblems(
 /** Maps RouteReport reasons to problem codes. All other reasons map to `RouteIncomplete`. */
 const reportedCodes = lookupTable<IngressFinding["code"]>({
   AnnotationRefused: "RouteAnnotationRefused",
-  DataUnusable: "RouteDataUnusable",
-  HostConflict: "IngressHostTaken",
+  DataUnusable: "RouteReferenceInvalid",
+  HostConflict: "IngressHostConflict",
   ClassUnserved: "IngressClassUnserved",
   ClassMissing: "IngressClassMissing",
-  PortTaken: "RoutePortTaken",
+  PortTaken: "RoutePortConflict",
 });
 
 /**
@@ -45,7 +45,7 @@ const immediateReasons = new Set(["AnnotationRefused", "DataUnusable", "HostConf
 export function* routeProblems({ routeReports = [] }: IngressState, context: RuleContext): Iterable<IngressFinding> {
   for (const { metadata, spec } of routeReports) {
     const common = described(spec.kind, { ...metadata, name: spec.name });
-    for (const { reason, message: detail, subject = "", since } of spec.problems ?? []) {
+    for (const { reason, message: detail, subject = "", startTime: since } of spec.problems ?? []) {
       if (!immediateReasons.has(reason) && !context.isOverdue(since)) continue;
       const code = reportedCodes[reason] ?? "RouteIncomplete";
       yield {
@@ -68,7 +68,7 @@ function remedyOf(
   object: IngressFinding["object"],
 ): Pick<IngressFinding, "command"> {
   if (code === "IngressClassUnserved" && /^[-.a-z0-9]+$/.test(subject)) {
-    return { command: `agent annotate ingressclass kubun kubun.dev/also-serves=${subject}` };
+    return { command: `agent annotate ingressclass kubun kubun.dev/class-aliases=${subject}` };
   }
   if (code !== "IngressClassMissing") return {};
   return { command: commandFor(object, `patch ingress ${object.name} -p '{"spec":{"ingressClassName":"kubun"}}'`) };

@@ -3,7 +3,7 @@ export const ingressEnglish = {
   routes: "Routes",
   hostClaims: "Host owners",
   proxyAnnotations: "Proxy annotations",
-  annotationOutcomes: { honoured: "applied", ignored: "no effect", refused: "refused" },
+  annotationOutcomes: { honored: "applied", ignored: "no effect", refused: "refused" },
 };
 
 declare module "#dashboard/languages/index.ts" {

@@ -8,7 +8,7 @@ import type { IngressState } from "../problems/state.ts";
 
 export const reportedView: View<KubeObject> = { Summary: RouteReport };
 
-const tones = { honoured: "good", ignored: "busy", refused: "bad" } as const;
+const tones = { honored: "good", ignored: "busy", refused: "bad" } as const;
 
 export function RouteReport({ resource: { kind }, object: { metadata } }: ViewProps) {
   const { namespace, name } = metadata;
@@ -24,10 +24,10 @@ export function RouteReport({ resource: { kind }, object: { metadata } }: ViewPr
       {annotations.length > 0 && (
         <Card title={t.proxyAnnotations}>
           <ul class="entries">
-            {annotations.map(({ name: annotation, outcome, why }) => (
+            {annotations.map(({ name: annotation, outcome, message }) => (
               <li>
                 <div>
-                  <code>{annotation}</code> <span class="muted">{why}</span>
+                  <code>{annotation}</code> <span class="muted">{message}</span>
                 </div>
                 <Status tone={tones[outcome]}>{t.annotationOutcomes[outcome]}</Status>
               </li>

@@ -24,10 +24,10 @@ export function checkNodes(
   if (unknown.length > 0 && !isResuming)
     throw new UsageError(`${unknown.join(", ")} is not a member; if you have removed it already, omit --without`);
   for (const name of unknown) io.error(`${name} is not a member.\n`);
-  const down = nodes.find(({ name, trouble }) => trouble !== undefined && !named.has(name));
+  const down = nodes.find(({ name, unhealthyReason }) => unhealthyReason !== undefined && !named.has(name));
   if (down !== undefined && !isResuming) {
     throw new UsageError(
-      `cannot replace the credentials, because ${down.name} ${down.trouble}. Nothing was changed.\n` +
+      `cannot replace the credentials, because ${down.name} ${down.unhealthyReason}. Nothing was changed.\n` +
         `Start that node, or remove it from the cluster with --without ${down.name}.`,
     );
   }

@@ -2,7 +2,7 @@ import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, isConfirmed, type OptionsOf, withProgress } from "#cli/index.ts";
 import { findUnknown, survey } from "./folders.ts";
 
-const syntax = defineCommand("delete <node/folder>", "delete a directory that belongs to no volume")
+const syntax = defineCommand("delete <node/directory>", "delete a directory that belongs to no volume")
   .option("-y, --yes", "do not ask for confirmation")
   .connected()
   .examples("agent volume delete m2/pvc-1f0c…");

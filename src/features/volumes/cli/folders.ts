@@ -33,14 +33,14 @@ export async function readVolumes(client: Client): Promise<BackupState> {
   };
 }
 
-/** Throws unless `NODE/FOLDER` is a directory that belongs to no volume or snapshot. */
+/** Throws unless `NODE/DIRECTORY` is a directory that belongs to no volume or snapshot. */
 export function findUnknown({ volumes, unknown }: VolumeSurvey, location: string): UnknownFolder {
   const folder = unknown.find((each) => directoryIdOf(each) === location);
   if (folder !== undefined) return folder;
-  const owner = volumes.find(({ nodeName, folder: name }) => directoryIdOf({ nodeName, name }) === location);
+  const owner = volumes.find(({ nodeName, directory: name }) => directoryIdOf({ nodeName, name }) === location);
   throw new UsageError(
     owner === undefined
-      ? `${location} is no unknown folder; write NODE/FOLDER as "agent volume list" shows it`
+      ? `${location} is not an unknown directory; write NODE/DIRECTORY as "agent volume list" shows it`
       : `${location} belongs to the volume ${owner.volume.metadata.name}; it is deleted together with its claim`,
   );
 }

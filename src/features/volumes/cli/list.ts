@@ -34,7 +34,7 @@ async function listVolumes(io: Io, options: Options): Promise<void> {
     backupOf(row),
     locationOf(row),
   ]);
-  io.out(formatTable(["CLAIM", "STATE", "CAPACITY", "BACKUP", "FOLDER"], rows));
+  io.out(formatTable(["CLAIM", "STATE", "CAPACITY", "BACKUP", "DIRECTORY"], rows));
   if (listed.some(({ backup }) => backup === "Undecided"))
     io.error('\nBackups skip undecided volumes. Decide with "agent volume include" or "agent volume exclude".\n');
 }
@@ -45,9 +45,9 @@ function backupOf({ backup, backupTime, volume }: ListedFolder): string {
   return isInFuture(backupTime, Date.now()) ? "in the future" : `${formatAge(backupTime, Date.now())} old`;
 }
 
-function locationOf({ state, node, folder }: ListedFolder): string {
-  if (state === "HostPath") return hostPathId(node || "?", folder);
-  return state === "Mounted" || state === "Block" ? folder : `${node}/${folder}`;
+function locationOf({ state, node, directory }: ListedFolder): string {
+  if (state === "HostPath") return hostPathId(node || "?", directory);
+  return state === "Mounted" || state === "Block" ? directory : `${node}/${directory}`;
 }
 
 async function readUsers(client: Client): Promise<BackupState> {

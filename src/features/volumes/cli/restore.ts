@@ -34,7 +34,10 @@ const syntax = defineCommand(
     "pods. If its node is lost, they start elsewhere. The current files are set aside, never deleted.",
 )
   .option("--backup <name>", "backup to restore (default: the newest one that contains the claim)")
-  .option("--folder <node/folder>", "use an unknown directory from agent volume list; creates the claim if missing")
+  .option(
+    "--directory <node/directory>",
+    "use an unknown directory from agent volume list; creates the claim if missing",
+  )
   .option("--empty", "accept an empty volume")
   .option("--path <directory>", "restore the backup into this directory on the node instead")
   .option("--node <node>", "node to restore to (default: the current one, if it is ready)")
@@ -44,7 +47,7 @@ const syntax = defineCommand(
   .examples(
     "agent volume restore data-db-0",
     "agent volume restore m1:/srv/shop/pgdata",
-    "agent volume restore data-db-0 --folder m2/pvc-1f0c…",
+    "agent volume restore data-db-0 --directory m2/pvc-1f0c…",
     "agent volume restore cache --empty --node m3",
   );
 
@@ -61,22 +64,22 @@ const merge = { type: "merge" } as const;
 
 /** Returns the exit code. */
 async function restoreVolume(io: Io, claimName: string, options: Options): Promise<number> {
-  if ([options.backup, options.folder, options.empty].filter(Boolean).length > 1) {
-    throw new UsageError("specify only one of --backup NAME, --folder NODE/FOLDER and --empty");
+  if ([options.backup, options.directory, options.empty].filter(Boolean).length > 1) {
+    throw new UsageError("specify only one of --backup NAME, --directory NODE/DIRECTORY and --empty");
   }
-  if (options.folder === undefined && !options.empty) return restoreSource(io, claimName, options.backup, options);
-  if (options.path !== undefined) throw new UsageError("--path restores from a backup; omit --folder and --empty");
-  if (options.folder !== undefined && options.node !== undefined)
-    throw new UsageError("--folder already specifies the node; omit --node");
+  if (options.directory === undefined && !options.empty) return restoreSource(io, claimName, options.backup, options);
+  if (options.path !== undefined) throw new UsageError("--path restores from a backup; omit --directory and --empty");
+  if (options.directory !== undefined && options.node !== undefined)
+    throw new UsageError("--directory already specifies the node; omit --node");
   const { client, namespace } = await openSession(io, options);
   if (options.empty && (await acceptEmptyHostPath(io, client, sourceIdOf(claimName, namespace, options)))) return 0;
   const surveyed = await survey(client);
   const claim = await ifFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));
   // An interrupted run may have switched the volume already, without restarting its pods.
-  const isSwitched = volume !== undefined && options.folder === `${localNodeOf(volume)}/${localFolderOf(volume)}`;
-  const folder = options.folder === undefined || isSwitched ? undefined : findUnknown(surveyed, options.folder);
-  if (folder?.kind === "localSnapshots") throw new UsageError(`${options.folder} holds a snapshot, not a volume`);
+  const isSwitched = volume !== undefined && options.directory === `${localNodeOf(volume)}/${localFolderOf(volume)}`;
+  const folder = options.directory === undefined || isSwitched ? undefined : findUnknown(surveyed, options.directory);
+  if (folder?.kind === "localSnapshots") throw new UsageError(`${options.directory} holds a snapshot, not a volume`);
   await checkNodeIsReady(client, isSwitched ? localNodeOf(volume) : folder?.nodeName);
   if (volume === undefined) {
     if (folder === undefined)
@@ -86,14 +89,14 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
       claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, folder))),
       folder,
     );
-    io.out(`persistentvolumeclaim/${claimName} has the files of ${options.folder}\n`);
+    io.out(`persistentvolumeclaim/${claimName} has the files of ${options.directory}\n`);
     return 0;
   }
 
   const {
     state,
     nodeName: oldNode,
-    folder: oldFolder,
+    directory: oldFolder,
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
   if (volume.metadata.annotations?.[localAnnotations.moving])
     throw new UsageError("the volume is being moved; wait until the move finishes");
@@ -129,7 +132,7 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   }
   await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
   io.out(
-    `persistentvolumeclaim/${claimName} ${directory ? `has the files of ${options.folder}` : `is empty, on ${location.nodeName}`}\n`,
+    `persistentvolumeclaim/${claimName} ${directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`}\n`,
   );
   if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldFolder}.\n`);
   if (state === "NodeLost") {

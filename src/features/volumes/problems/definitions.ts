@@ -26,7 +26,7 @@ export const volumeProblemDefinitions = {
     severity: "critical",
     what: "The volume's files are missing on node {node}, which has had them since {usedSince}. Pods that use this claim cannot start.",
     remedy:
-      'Restore the files: reattach the disk, or copy them to kubelet/volumes/{folder} in the data directory of {node}. Or accept an empty volume: "agent volume restore {claim} --empty".',
+      'Restore the files: reattach the disk, or copy them to kubelet/volumes/{directory} in the data directory of {node}. Or accept an empty volume: "agent volume restore {claim} --empty".',
   },
   VolumeNodeLost: {
     severity: "critical",
@@ -37,9 +37,9 @@ export const volumeProblemDefinitions = {
   },
   VolumeUnknown: {
     severity: "warning",
-    what: "Directory {folder} holds the files of a volume that is unknown to the cluster. Its last claim was {claim}.",
+    what: "Directory {directory} holds the files of a volume that is unknown to the cluster. Its last claim was {claim}.",
     remedy:
-      'Give it to a claim with "agent volume restore CLAIM --folder {folder}", or delete it with "agent volume delete {folder}".',
+      'Give it to a claim with "agent volume restore CLAIM --directory {directory}", or delete it with "agent volume delete {directory}".',
   },
   SnapshotMissing: {
     severity: "warning",
@@ -49,9 +49,9 @@ export const volumeProblemDefinitions = {
   },
   SnapshotUnknown: {
     severity: "warning",
-    what: "Directory {folder} holds a volume snapshot that is unknown to the cluster.",
+    what: "Directory {directory} holds a volume snapshot that is unknown to the cluster.",
     remedy:
-      'Copy what you need from kubelet/snapshots on the node, then delete it with "agent volume delete {folder}".',
+      'Copy what you need from kubelet/snapshots on the node, then delete it with "agent volume delete {directory}".',
   },
   VolumeMoveFailed: {
     severity: "warning",

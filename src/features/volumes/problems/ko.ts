@@ -20,7 +20,7 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
   VolumeMissing: {
     what: "{usedSince}부터 {node} 노드에 있던 볼륨의 파일이 사라졌습니다. 이 클레임을 쓰는 파드는 시작되지 않습니다.",
     remedy:
-      '파일을 복원하세요. 디스크를 다시 연결하거나, {node}의 데이터 디렉터리 아래 kubelet/volumes/{folder}에 사본을 넣으면 됩니다. 빈 볼륨으로 시작하려면 "agent volume restore {claim} --empty"를 실행하세요.',
+      '파일을 복원하세요. 디스크를 다시 연결하거나, {node}의 데이터 디렉터리 아래 kubelet/volumes/{directory}에 사본을 넣으면 됩니다. 빈 볼륨으로 시작하려면 "agent volume restore {claim} --empty"를 실행하세요.',
   },
   VolumeNodeLost: {
     what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 클러스터에 다른 사본은 없습니다.",
@@ -28,9 +28,9 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
       '노드를 되살리거나, 기존 데이터 디렉터리로 다시 합류시키세요. 디스크를 완전히 잃었다면 "agent volume restore {claim} --empty --node NODE"로 다른 노드에서 빈 볼륨으로 시작하세요.',
   },
   VolumeUnknown: {
-    what: "{folder} 폴더에 클러스터가 모르는 볼륨의 파일이 있습니다. 마지막 클레임은 {claim}입니다.",
+    what: "{directory} 폴더에 클러스터가 모르는 볼륨의 파일이 있습니다. 마지막 클레임은 {claim}입니다.",
     remedy:
-      '"agent volume restore CLAIM --folder {folder}"로 클레임에 연결하거나, "agent volume delete {folder}"로 삭제하세요.',
+      '"agent volume restore CLAIM --directory {directory}"로 클레임에 연결하거나, "agent volume delete {directory}"로 삭제하세요.',
   },
   SnapshotMissing: {
     what: "{node} 노드에서 스냅샷의 파일이 사라져 복원할 수 없습니다.",
@@ -38,8 +38,8 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
       '스냅샷을 삭제하고 새로 만드세요. 정책이 Retain이면 "agent delete volumesnapshotcontent {content}" 명령도 실행하세요.',
   },
   SnapshotUnknown: {
-    what: "{folder} 폴더에 클러스터가 모르는 볼륨 스냅샷이 있습니다.",
-    remedy: '노드의 kubelet/snapshots에서 필요한 파일을 복사한 뒤 "agent volume delete {folder}"로 삭제하세요.',
+    what: "{directory} 폴더에 클러스터가 모르는 볼륨 스냅샷이 있습니다.",
+    remedy: '노드의 kubelet/snapshots에서 필요한 파일을 복사한 뒤 "agent volume delete {directory}"로 삭제하세요.',
   },
   VolumeMoveFailed: {
     what: "{volume} 볼륨을 옮기지 못했습니다. 파일은 {node} 노드에 그대로 있습니다.",

@@ -24,19 +24,19 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
       yield { code: "VolumeNodeLost", ...common, since, parameters: { node, claim } };
     } else {
       const usedSince = volume.metadata.annotations![localAnnotations.used]!;
-      yield { code: "VolumeMissing", ...common, parameters: { node, claim, folder: each.folder, usedSince } };
+      yield { code: "VolumeMissing", ...common, parameters: { node, claim, directory: each.directory, usedSince } };
     }
   }
-  for (const folder of unknown) {
-    const location = directoryIdOf(folder);
+  for (const directory of unknown) {
+    const location = directoryIdOf(directory);
     const common = {
-      object: { kind: "Node", name: folder.nodeName },
+      object: { kind: "Node", name: directory.nodeName },
       part: location,
       command,
     } as const;
-    if (folder.kind === "localSnapshots")
-      yield { code: "SnapshotUnknown", ...common, parameters: { folder: location } };
-    else yield { code: "VolumeUnknown", ...common, parameters: { folder: location, claim: folder.claim ?? "-" } };
+    if (directory.kind === "localSnapshots")
+      yield { code: "SnapshotUnknown", ...common, parameters: { directory: location } };
+    else yield { code: "VolumeUnknown", ...common, parameters: { directory: location, claim: directory.claim ?? "-" } };
   }
   yield* missingSnapshots(state, context);
   for (const { metadata, spec, status } of state.volumeMoves ?? []) {
@@ -44,7 +44,7 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
     yield {
       code: "VolumeMoveFailed",
       ...described("VolumeMove", metadata, "kubun.dev"),
-      since: status.since,
+      since: status.lastTransitionTime,
       parameters: { volume: spec.volumeName, node: spec.from },
       detail: status.message,
     };
@@ -55,13 +55,13 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
 function* missingSnapshots(state: BackupState, { isOverdue }: RuleContext): Iterable<VolumeFinding> {
   const { volumeSnapshotContents = [], localVolumeInventories, nodes = [] } = state;
   if (localVolumeInventories === undefined) return;
-  const inventories = new Map(localVolumeInventories.map(({ metadata, spec }) => [metadata.name, spec.folders]));
+  const inventories = new Map(localVolumeInventories.map(({ metadata, spec }) => [metadata.name, spec.directories]));
   const ready = new Set(
     nodes.filter(({ status }) => isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
   );
   const present = new Set(
-    [...inventories].flatMap(([nodeName = "", folders]) =>
-      folders.flatMap(({ kind, name }) => (kind === "localSnapshots" ? [directoryIdOf({ nodeName, name })] : [])),
+    [...inventories].flatMap(([nodeName = "", directories]) =>
+      directories.flatMap(({ kind, name }) => (kind === "localSnapshots" ? [directoryIdOf({ nodeName, name })] : [])),
     ),
   );
   for (const { metadata, spec, status } of volumeSnapshotContents) {

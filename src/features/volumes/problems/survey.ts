@@ -18,7 +18,7 @@ import { getKey } from "#lib/base/index.ts";
 export interface SurveyedVolume {
   readonly volume: PersistentVolume;
   readonly nodeName: string;
-  readonly folder: string;
+  readonly directory: string;
   /**
    * - `New`: no pod has mounted the volume yet.
    * - `Restoring`: its files are missing or unreachable, and a Restore is in progress.
@@ -49,10 +49,10 @@ export interface VolumeSurvey {
 export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
   const { persistentVolumes, localVolumeInventories, volumeMoves, nodes, volumeSnapshotContents } = state;
   if (!persistentVolumes || !localVolumeInventories || !volumeMoves || !nodes) return { volumes: [], unknown: [] };
-  const folders = localVolumeInventories.flatMap(({ metadata, spec }) =>
-    spec.folders.map((folder): UnknownFolder => ({ ...folder, nodeName: metadata.name! })),
+  const directories = localVolumeInventories.flatMap(({ metadata, spec }) =>
+    spec.directories.map((directory): UnknownFolder => ({ ...directory, nodeName: metadata.name! })),
   );
-  const present = new Set(folders.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
+  const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
   const copies = newestCopies(state.backups ?? []);
   const restores = (state.restores ?? []).filter((each) => !hasRestoreEnded(each));
@@ -63,15 +63,15 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
   );
   const volumes = persistentVolumes.filter(isLocalVolume).map((volume): SurveyedVolume => {
     const nodeName = localNodeOf(volume);
-    const folder = localFolderOf(volume);
-    const isPresent = present.has(directoryIdOf({ nodeName, name: folder }));
+    const directory = localFolderOf(volume);
+    const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
     const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
     const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name!);
     const copy = copies.get(volume.metadata.name!);
     return {
       volume,
       nodeName,
-      folder,
+      directory,
       ...found,
       ...(isRestoring && { state: "Restoring" }),
       backupTime: copy && timeOfBackup(copy.backup),
@@ -81,12 +81,17 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
   const moving = volumeMoves
     .filter((move) => !hasMoveEnded(move))
     .flatMap(({ spec, status }) =>
-      (status?.volumes ?? []).flatMap((each) => [`${spec.from}/${each.fromFolder}`, `${status!.to}/${each.toFolder}`]),
+      (status?.volumes ?? []).flatMap((each) => [
+        `${spec.from}/${each.sourceDirectory}`,
+        `${status!.to}/${each.targetDirectory}`,
+      ]),
     );
-  const restored = restores.flatMap(({ status }) => (status?.folders ?? []).map((name) => `${status!.node}/${name}`));
+  const restored = restores.flatMap(({ status }) =>
+    (status?.directories ?? []).map((name) => `${status!.node}/${name}`),
+  );
   const known = {
     localVolumes: new Set([
-      ...volumes.map(({ nodeName, folder }) => directoryIdOf({ nodeName, name: folder })),
+      ...volumes.map(({ nodeName, directory }) => directoryIdOf({ nodeName, name: directory })),
       ...moving,
       ...restored,
     ]),
@@ -96,7 +101,7 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
   };
   return {
     volumes,
-    unknown: folders.filter((folder) => getKey(known, folder.kind)?.has(directoryIdOf(folder)) === false),
+    unknown: directories.filter((directory) => getKey(known, directory.kind)?.has(directoryIdOf(directory)) === false),
   };
 }
 
@@ -107,12 +112,12 @@ export interface ListedFolder {
   /** Absent for an unknown directory. */
   readonly volume?: string | undefined;
   readonly node: string;
-  readonly folder: string;
+  readonly directory: string;
   /** A quantity, such as `10Gi`. */
   readonly capacity: string | undefined;
   readonly backupTime?: string | undefined;
   /**
-   * `HostPath`, `Mounted` and `Block` are BackupSource types. For these, `folder` is the path, or the volume name if
+   * `HostPath`, `Mounted` and `Block` are BackupSource types. For these, `directory` is the path, or the volume name if
    * there is no path.
    */
   readonly state: SurveyedVolume["state"] | "Unknown" | "UnknownSnapshot" | "HostPath" | "Mounted" | "Block";
@@ -130,17 +135,17 @@ export function listLocalFolders(state: BackupState): readonly ListedFolder[] {
   const others = sources.flatMap(({ id, name, type, decision, nodeName, path, volume }): readonly ListedFolder[] => {
     if (type === "Local") return [];
     const copy = copies.get(name);
-    const row = { claim: volume && id, volume: volume && name, node: nodeName, folder: path ?? name, state: type };
+    const row = { claim: volume && id, volume: volume && name, node: nodeName, directory: path ?? name, state: type };
     const capacity = volume?.spec!.capacity?.["storage"];
     return [{ ...row, capacity, source: id, backup: decision, backupTime: copy && timeOfBackup(copy.backup) }];
   });
   const rows = [
     ...others,
-    ...volumes.map(({ volume: { metadata, spec }, nodeName, folder, state, backupTime }): ListedFolder => ({
+    ...volumes.map(({ volume: { metadata, spec }, nodeName, directory, state, backupTime }): ListedFolder => ({
       claim: spec!.claimRef && `${spec!.claimRef.namespace}/${spec!.claimRef.name}`,
       volume: metadata.name,
       node: nodeName,
-      folder,
+      directory,
       capacity: spec!.capacity?.["storage"],
       backupTime,
       state,
@@ -150,7 +155,7 @@ export function listLocalFolders(state: BackupState): readonly ListedFolder[] {
     ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): ListedFolder => ({
       claim,
       node: nodeName,
-      folder: name,
+      directory: name,
       capacity: capacityBytes?.toString(),
       state: kind === "localVolumes" ? "Unknown" : "UnknownSnapshot",
     })),
@@ -158,7 +163,7 @@ export function listLocalFolders(state: BackupState): readonly ListedFolder[] {
   return rows.toSorted((a, b) => (a.claim ?? "").localeCompare(b.claim ?? ""));
 }
 
-/** Returns `NODE/FOLDER`, the form used by commands and by local snapshot handles. */
+/** Returns `NODE/DIRECTORY`, the form used by commands and by local snapshot handles. */
 export const directoryIdOf = ({ nodeName, name }: Pick<UnknownFolder, "nodeName" | "name">): string =>
   `${nodeName}/${name}`;
 

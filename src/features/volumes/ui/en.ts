@@ -2,7 +2,7 @@
 export const volumeEnglish = {
   claim: "Claim",
   capacity: "Capacity",
-  folder: "Folder",
+  directory: "Folder",
   volumeStates: {
     Present: "Present",
     New: "Not used yet",

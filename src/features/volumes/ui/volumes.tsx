@@ -77,7 +77,7 @@ export function Volumes() {
         value: ({ backupTime }) => backupTime,
         cell: (row) => <LastBackup {...row} />,
       },
-      { title: t.folder, width: 3, value: ({ folder }) => folder },
+      { title: t.directory, width: 3, value: ({ directory }) => directory },
     ],
     [],
   );
@@ -87,7 +87,7 @@ export function Volumes() {
         label={t.localVolumes}
         columns={columns}
         rows={rows}
-        keyOf={({ node, folder }) => `${node}/${folder}`}
+        keyOf={({ node, directory }) => `${node}/${directory}`}
         state={state}
         actionsOf={(row) =>
           !isPast.value && (

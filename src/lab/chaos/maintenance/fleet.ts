@@ -22,7 +22,7 @@ export interface CommandResult {
 }
 
 export interface ClusterState {
-  readonly members: readonly { readonly name: string; readonly role: string; readonly wants: string }[];
+  readonly members: readonly { readonly name: string; readonly role: string; readonly requestedRole: string }[];
   readonly voters: readonly string[];
   readonly nodes: readonly { readonly name: string; readonly isReady: boolean; readonly isCordoned: boolean }[];
   readonly pods: readonly { readonly name: string; readonly node: string | undefined; readonly isReady: boolean }[];

@@ -76,7 +76,7 @@ const isMember = ({ members }: ClusterState, { name }: Agent): boolean => member
 
 /** No other server is willing to vote. */
 const isIndispensable = ({ members }: ClusterState, { name }: Agent): boolean =>
-  members.every((each) => each.name === name || each.wants === "learner");
+  members.every((each) => each.name === name || each.requestedRole === "learner");
 
 async function joinNode({ fleet, here }: OperationContext): Promise<Step | undefined> {
   const agent = fleet.machines.find((each) => !fleet.members.has(each));
@@ -201,7 +201,9 @@ function shutDown({ fleet, state: before, target }: OperationContext): Step {
       return result;
     },
     verify({ members }) {
-      const roles = [before.members, members].map((each) => each.map(({ name, wants }) => `${name}=${wants}`).join());
+      const roles = [before.members, members].map((each) =>
+        each.map(({ name, requestedRole }) => `${name}=${requestedRole}`).join(),
+      );
       demand(roles[0] === roles[1], () => `the assigned roles changed from ${roles.join(" to ")}`);
     },
   };
@@ -323,7 +325,7 @@ function upgrade({ fleet, here, directory }: OperationContext): Step {
   copyFileSync(fleet.release, release);
   appendFileSync(release, "\n");
   return {
-    ...commandStep(fleet, here, ["upgrade", release, "--yes", "--settle", "500ms"]),
+    ...commandStep(fleet, here, ["upgrade", release, "--yes", "--min-healthy-time", "500ms"]),
     title: "agent upgrade",
     verify() {
       fleet.release = release;

@@ -294,7 +294,7 @@ class Run {
       const state = await fleet.state();
       const { members, voters, nodes, pods, activities } = state;
       const expected = Array.from(fleet.members, ({ name }) => name).sort();
-      const willing = members.filter(({ wants }) => wants !== "learner").length;
+      const willing = members.filter(({ requestedRole }) => requestedRole !== "learner").length;
       const isSettled =
         [members, nodes].every((all) =>
           equalJson(
@@ -351,7 +351,7 @@ const commandsOf = ({ command = "", remedy }: ReportedProblem): readonly (readon
 /** Compares what only commands change. The leader, the voters and the pods also change by themselves. */
 function hasChanged(before: ClusterState, after: ClusterState): boolean {
   const intentOf = ({ members, nodes, volumeNode }: ClusterState) => ({
-    members: members.map(({ name, wants }) => [name, wants]),
+    members: members.map(({ name, requestedRole }) => [name, requestedRole]),
     nodes: nodes.map(({ name, isCordoned }) => [name, isCordoned]),
     volumeNode,
   });

@@ -94,7 +94,7 @@ const joinRecords = (servers: readonly Peer[]): Component =>
 const recordOf = (server: Peer): NodeRecord => ({
   name: server.name,
   role: "server",
-  wants: "voter",
+  requestedRole: "voter",
   memberId: server.id,
   peerAddress: peerAddressOf(server),
   address: server.address,

@@ -24,7 +24,7 @@ export const defaultConfig = {
   externalAddresses: [],
   tlsNames: [],
   taints: [],
-  votersMax: 5,
+  maxVoters: 5,
   replaceAfterMs: 300_000,
   snapshotLocation: undefined,
   admissionConfigFile: undefined,

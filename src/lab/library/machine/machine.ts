@@ -6,7 +6,7 @@ import { SimProcess } from "#lab/sim/index.ts";
 import { addressAt, cidrOf, lookupTable } from "#lib/base/index.ts";
 import { createMemoryHost } from "#node/kubelet/index.ts";
 import { FaultyDisk, type Member } from "#store/member/index.ts";
-import type { ClusterNode, Handler, NodeOptions, Party } from "../types.ts";
+import type { ClusterNode, Handler, NodeOptions, Participant } from "../types.ts";
 import { componentsOf, createRunner } from "./agent.ts";
 import type { Boot } from "./boot.ts";
 import { firstNodeFile } from "./config.ts";
@@ -33,7 +33,7 @@ interface Run extends Serving {
 const restartMs = 1_000;
 
 /** Components by user agent. Requests from other clients are not reported to `onMessage`. */
-const components = lookupTable<Party["component"]>({
+const components = lookupTable<Participant["component"]>({
   "kube-controller-manager": "controller",
   "kube-scheduler": "scheduler",
   "kube-proxy": "proxy",
@@ -60,7 +60,7 @@ export class Machine implements Peer {
   #nodeFile: NodeFile | undefined;
   #run: Run | undefined;
   #runCount = 0;
-  #isCutOff = false;
+  #isPartitioned = false;
 
   constructor(
     surroundings: Surroundings,
@@ -81,7 +81,7 @@ export class Machine implements Peer {
     this.#programs = new Programs({
       world,
       images: surroundings.images,
-      otherImages: surroundings.otherImages,
+      defaultImage: surroundings.defaultImage,
       onMessage: surroundings.onMessage,
       host: this.#host,
       node: this,
@@ -95,8 +95,8 @@ export class Machine implements Peer {
     return this.#run !== undefined;
   }
 
-  get isCutOff(): boolean {
-    return this.#isCutOff;
+  get isPartitioned(): boolean {
+    return this.#isPartitioned;
   }
 
   get api(): ApiServer | undefined {
@@ -154,23 +154,23 @@ export class Machine implements Peer {
     this.#network.breakLostConnections();
   }
 
-  cutOff(from?: readonly ClusterNode[]): void {
+  partition(from?: readonly ClusterNode[]): void {
     const machines: readonly ClusterNode[] = this.#surroundings.machines;
     if (from !== undefined && !(Array.isArray(from) && from.every((node) => machines.includes(node))))
-      throw new TypeError('cutOff takes a list of nodes of this cluster, such as [cluster.node("node-2")]');
-    if (from === undefined) this.#isCutOff = true;
+      throw new TypeError('partition takes a list of nodes of this cluster, such as [cluster.node("node-2")]');
+    if (from === undefined) this.#isPartitioned = true;
     else for (const node of from) this.#cutLinks.add(node);
     this.#updateLinks();
   }
 
   reconnect(): void {
-    this.#isCutOff = false;
+    this.#isPartitioned = false;
     this.#cutLinks.clear();
     this.#updateLinks();
   }
 
   hasCutLinkTo(other: Peer): boolean {
-    return this.#isCutOff || this.#cutLinks.has(other);
+    return this.#isPartitioned || this.#cutLinks.has(other);
   }
 
   listenerAt(address: string, port: number): Handler | undefined {

@@ -3,12 +3,12 @@ import type { Transport } from "#api/client/index.ts";
 import { type LocalEvent, resources } from "#api/index.ts";
 import { registryPrefix, requestInfo } from "#apiserver/index.ts";
 import type { Op, Storage } from "#store/mvcc/index.ts";
-import type { ClusterOptions, Message, Party } from "../types.ts";
+import type { ClusterOptions, Message, Participant } from "../types.ts";
 
 type OnMessage = NonNullable<ClusterOptions["onMessage"]>;
 
 export interface Parties {
-  readonly client: Party;
+  readonly client: Participant;
   /** Returns the node name of the API server that the client currently uses. */
   readonly serverName: () => string;
 }
@@ -19,7 +19,7 @@ export function observeRequests(send: Transport, { client, serverName }: Parties
     if (info?.type !== "resource" || info.verb === "get" || info.verb === "list") return send(request);
     const { verb, namespace, name, subresource } = info;
     const resource = subresource ? `${info.resource}/${subresource}` : info.resource;
-    const server: Party = { component: "apiserver", node: serverName() };
+    const server: Participant = { component: "apiserver", node: serverName() };
     if (verb !== "watch") {
       await onMessage({ from: client, to: server, verb, resource, namespace, name });
       return send(request);
@@ -51,8 +51,8 @@ function observeEvents(body: ReadableStream, onEvent: (event: LocalEvent) => unk
 }
 
 export function observeWrites(storage: Storage, node: string, onMessage: OnMessage): Storage {
-  const server: Party = { component: "apiserver", node };
-  const store: Party = { component: "store", node };
+  const server: Participant = { component: "apiserver", node };
+  const store: Participant = { component: "store", node };
   return replacing(storage, {
     async txn(request) {
       const writes = request.success.flatMap(writesOf);

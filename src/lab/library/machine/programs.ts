@@ -20,7 +20,7 @@ import { NetworkError } from "./network.ts";
 import { type NodeRouting, portOfUrl } from "./routing.ts";
 import { never } from "./surroundings.ts";
 
-export interface ProgramsOptions extends Pick<ClusterOptions, "images" | "otherImages" | "onMessage"> {
+export interface ProgramsOptions extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
   readonly world: World;
   readonly host: MemoryHost;
   readonly node: { readonly name: string; readonly address: string };
@@ -82,9 +82,9 @@ export class Programs {
   }
 
   #imageOf(reference: string): Image | undefined {
-    const { images = {}, otherImages = this.#standIn } = this.#options;
+    const { images = {}, defaultImage = this.#standIn } = this.#options;
     const name = reference.replace(/(:[^/@]*)?(@.*)?$/, "");
-    const found = (getKey(images, reference) ?? getKey(images, name) ?? otherImages) as Image | "missing";
+    const found = (getKey(images, reference) ?? getKey(images, name) ?? defaultImage) as Image | "missing";
     return found === "missing" ? undefined : found;
   }
 

@@ -19,7 +19,7 @@ export const settings = {
   nodePorts: { first: 30_000, last: 32_767 },
 };
 
-export interface Surroundings extends Pick<ClusterOptions, "images" | "otherImages" | "onMessage"> {
+export interface Surroundings extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
   readonly timeline: Timeline;
   readonly startMs: number;
   readonly random: SeededRandom;
@@ -48,7 +48,7 @@ export interface Peer extends ClusterNode {
 
 /** `from` is undefined for the library's user, who can reach every running machine that is not cut off. */
 export const reaches = (from: Peer | undefined, to: Peer): boolean =>
-  to.isUp && (from === undefined ? !to.isCutOff : from.isUp && areLinked(from, to));
+  to.isUp && (from === undefined ? !to.isPartitioned : from.isUp && areLinked(from, to));
 
 export const areLinked = (one: Peer, other: Peer): boolean =>
   one === other || !(one.hasCutLinkTo(other) || other.hasCutLinkTo(one));

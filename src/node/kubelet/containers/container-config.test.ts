@@ -191,7 +191,7 @@ describe("a container", () => {
       annotations: {
         [containerHashAnnotation]: containerHash(app),
         "io.kubernetes.container.restartCount": "2",
-        "kubun.dev/stop": '{"graceSeconds":30}',
+        "kubun.dev/stop-options": '{"graceSeconds":30}',
       },
       resources: { ...unlimited, oomScoreAdj: 1000, pidsLimit: 0, hugePages: [] },
       security: defaultSecurity,
@@ -221,7 +221,10 @@ describe("a container", () => {
       env: [own, injected],
       workingDirectory: "/srv",
       stopSignal: "SIGINT",
-      annotations: { "kubun.dev/round": "1", "kubun.dev/size": '{"own":{"requests":{"memory":"1"}}}' },
+      annotations: {
+        "kubun.dev/restart-round": "1",
+        "kubun.dev/initial-resources": '{"own":{"requests":{"memory":"1"}}}',
+      },
     });
   });
 

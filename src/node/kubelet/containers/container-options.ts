@@ -94,7 +94,7 @@ const withoutVirtualIps =
 
 function differencesOfImage(config: ContainerConfig, { options, image, features }: OptionsInput): readonly string[] {
   if (!features.imageOverrides) {
-    const isAffected = options.fillFromImage !== undefined || options.healthcheck?.ofImage === true;
+    const isAffected = options.fillFromImage !== undefined || options.healthcheck?.fromImage === true;
     return isAffected
       ? [`With ${features.runtimeName}, volumes are not populated from the image, and its HEALTHCHECK is not run.`]
       : [];

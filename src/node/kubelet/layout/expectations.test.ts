@@ -29,8 +29,8 @@ test.each<[string, Partial<NodeLayout>]>([
 
 test.each<[string, Partial<NodeLayout>, RegExp]>([
   ["/var/lib/kubelet/device-plugins/", moved, /^essential .* is in \/data\/kubelet\. .* --driver-dir /],
-  ["/var/log/pods", moved, /^essential .* --pod-logs /],
-  ["/var/log/", moved, /^optional .* --pod-logs /],
+  ["/var/log/pods", moved, /^essential .* --pod-logs-dir /],
+  ["/var/log/", moved, /^optional .* --pod-logs-dir /],
   ["/var/lib/kubelet/config.yaml", {}, /^optional .*\/configz/],
   ["/var/run/containerd/containerd.sock", {}, /^optional .* --runtime cri/],
 ])("%s is explained on the node %j", (path, node, expected) => {

@@ -34,7 +34,7 @@ interface PathRule {
 
 const explainLogs = ({ logRoot }: NodeLayout) =>
   logRoot !== usualPodLogs &&
-  `container logs are in ${logRoot}. Start the agent with --pod-logs ${usualPodLogs}, or mount that directory in the pod`;
+  `container logs are in ${logRoot}. Start the agent with --pod-logs-dir ${usualPodLogs}, or mount that directory in the pod`;
 
 /** The first matching rule wins. */
 const pathRules: readonly PathRule[] = [

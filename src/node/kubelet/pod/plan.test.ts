@@ -450,7 +450,10 @@ describe("after a fault or an update", () => {
     ["2Gi", ["start app#6"]],
   ])("only a resize ends the restart backoff (%s)", (memory, expected) => {
     const machine = started({ containers: [container("app", { resources: { limits: { memory } } })] });
-    changeLast(machine, { attempt: 5, annotations: { "kubun.dev/size": '{"own":{"limits":{"memory":"1Gi"}}}' } });
+    changeLast(machine, {
+      attempt: 5,
+      annotations: { "kubun.dev/initial-resources": '{"own":{"limits":{"memory":"1Gi"}}}' },
+    });
     machine.exit("app", 137);
     expect(nextActions(machine)).toEqual(expected);
   });

@@ -9,7 +9,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { containersOf, findContainer, restartActionOf } from "./pod-spec.ts";
 
-export const roundAnnotation = "kubun.dev/round";
+export const roundAnnotation = "kubun.dev/restart-round";
 
 const restartAll = "RestartAllContainers";
 

@@ -20,17 +20,17 @@ export function healthcheckAnnotations(
   options: HealthcheckOptions | undefined,
   image: Pick<ImageStatus, "healthcheck">,
 ): Readonly<Record<string, string>> {
-  const ofImage = options?.ofImage ? image.healthcheck : undefined;
+  const fromImage = options?.fromImage ? image.healthcheck : undefined;
   const seconds = (ms: number) => Math.ceil(ms / 1000);
-  const probe: Probe | undefined = ofImage && {
-    exec: { command: [...ofImage.command] },
-    periodSeconds: options?.intervalSeconds || seconds(ofImage.intervalMs) || dockerDefaults.intervalSeconds,
-    timeoutSeconds: options?.timeoutSeconds || seconds(ofImage.timeoutMs) || dockerDefaults.timeoutSeconds,
-    failureThreshold: options?.retries || ofImage.retries || dockerDefaults.retries,
+  const probe: Probe | undefined = fromImage && {
+    exec: { command: [...fromImage.command] },
+    periodSeconds: options?.intervalSeconds || seconds(fromImage.intervalMs) || dockerDefaults.intervalSeconds,
+    timeoutSeconds: options?.timeoutSeconds || seconds(fromImage.timeoutMs) || dockerDefaults.timeoutSeconds,
+    failureThreshold: options?.retries || fromImage.retries || dockerDefaults.retries,
   };
   const chosen = probe ?? readinessProbe;
   if (options === undefined || chosen === undefined) return {};
-  const startPeriodSeconds = options.startPeriodSeconds ?? seconds(ofImage?.startPeriodMs ?? 0);
+  const startPeriodSeconds = options.startPeriodSeconds ?? seconds(fromImage?.startPeriodMs ?? 0);
   const startingMsMax = 1000 * (startPeriodSeconds + (chosen.periodSeconds ?? 10) * (chosen.failureThreshold ?? 3));
   return { [annotation]: JSON.stringify({ probe: chosen, startingMsMax } satisfies Healthcheck) };
 }

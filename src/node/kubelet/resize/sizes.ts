@@ -27,7 +27,7 @@ export interface ContainerSize {
 }
 
 /** Runtime annotation that holds the initial size of a sandbox (`PodSizes`) or container (`ContainerSize`) as JSON. */
-export const sizeAnnotation = "kubun.dev/size";
+export const sizeAnnotation = "kubun.dev/initial-resources";
 
 export const firstSizeOf = <T extends object = ContainerSize>(of: SandboxStatus | ContainerStatus | undefined) =>
   tryDecodeJson(opaque<T>(), of?.annotations[sizeAnnotation]) as T | undefined;

@@ -5,7 +5,7 @@ import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { findContainer, graceSecondsOf } from "../pod/pod-spec.ts";
 
-const annotation = "kubun.dev/stop";
+const annotation = "kubun.dev/stop-options";
 
 const instructionsSchema = v.object({
   graceSeconds: v.number(),

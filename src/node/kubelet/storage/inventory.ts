@@ -58,13 +58,13 @@ export class Inventory {
   publish(): Promise<void> {
     return this.#turn.run(async () => {
       const { client, nodeName: name, node } = this.#options;
-      const folders = await this.#read();
-      if (folders.length === 0 && this.#isKnownAbsent) return;
+      const directories = await this.#read();
+      if (directories.length === 0 && this.#isKnownAbsent) return;
       const present = await ifFound(client.get(localVolumeInventories, { name }));
-      this.#isKnownAbsent = present === undefined && folders.length === 0;
+      this.#isKnownAbsent = present === undefined && directories.length === 0;
       if (this.#isKnownAbsent) return;
       const ownerReferences = [{ apiVersion: "v1", kind: "Node", name, uid: node()!.metadata.uid! }];
-      const wanted = { ...present, metadata: { ...present?.metadata, name, ownerReferences }, spec: { folders } };
+      const wanted = { ...present, metadata: { ...present?.metadata, name, ownerReferences }, spec: { directories } };
       if (present === undefined) await client.create(localVolumeInventories, wanted);
       else if (!semanticallyEqual(present, wanted)) await client.update(localVolumeInventories, wanted);
     });
@@ -73,15 +73,15 @@ export class Inventory {
   /** Lists volumes first, so that snapshots are dropped if there are too many entries. */
   async #read(): Promise<readonly LocalFolder[]> {
     const { host, directory } = this.#options;
-    const folders: LocalFolder[] = [];
+    const directories: LocalFolder[] = [];
     for (const kind of localKinds) {
       const parent = `${directory}/${localDirectories[kind]}`;
       for (const name of (await host.list(parent)).filter(isVolumeDirectoryName).toSorted()) {
         const label =
           kind === "localVolumes" && (await host.readFile(siblingPath(`${parent}/${name}`, "label"), labelBytesMax));
-        folders.push({ kind, name, ...(label && parseLabel(label)) });
+        directories.push({ kind, name, ...(label && parseLabel(label)) });
       }
     }
-    return folders.slice(0, inventoryFoldersMax);
+    return directories.slice(0, inventoryFoldersMax);
   }
 }

@@ -85,7 +85,7 @@ test("reports a firewall that drops pings, until it allows them", async () => {
   const { world, link, detector } = setUp();
   link.loss = 1;
   await world.advance(40_000);
-  expect(detector.problems).toMatchObject([{ code: "FastFailoverOff", detail: expect.stringContaining("m2") }]);
+  expect(detector.problems).toMatchObject([{ code: "FastFailoverDisabled", detail: expect.stringContaining("m2") }]);
   link.loss = 0;
   await world.advance(3_000);
   expect(detector.problems).toEqual([]);
@@ -144,7 +144,7 @@ test("reports that it cannot see the traffic, and recovers", async () => {
   const { world, link, detector } = setUp();
   link.canRead = false;
   await world.advance(2_000);
-  expect(detector.problems).toEqual([{ code: "FastFailoverOff", detail: "EPERM" }]);
+  expect(detector.problems).toEqual([{ code: "FastFailoverDisabled", detail: "EPERM" }]);
   link.canRead = true;
   await world.advance(65_000);
   expect([detector.problems, link.pingers]).toEqual([[], 1]);

@@ -73,14 +73,16 @@ export class OutlierDetector {
     this.#options = options;
   }
 
-  get problems(): readonly Diagnosis<"PeerEjected" | "FastFailoverOff">[] {
+  get problems(): readonly Diagnosis<"PeerEjected" | "FastFailoverDisabled">[] {
     const silent = [...this.#watches]
       .filter(([name, { health }]) => health.silentMs >= confirmedMs && this.#peers.get(name)!.isReady)
       .map(([name, { health }]) => ({
-        code: health.isEjected ? ("PeerEjected" as const) : ("FastFailoverOff" as const),
+        code: health.isEjected ? ("PeerEjected" as const) : ("FastFailoverDisabled" as const),
         detail: `Node ${name} is ready, but does not answer pings to ${gatewayOf(this.#peers.get(name)!.podCidrs[0]!)}.`,
       }));
-    return this.#failure ? [...silent, { code: "FastFailoverOff", detail: errorMessage(this.#failure.error) }] : silent;
+    return this.#failure
+      ? [...silent, { code: "FastFailoverDisabled", detail: errorMessage(this.#failure.error) }]
+      : silent;
   }
 
   /** Adds or updates another node. Without `peer`, removes it. */

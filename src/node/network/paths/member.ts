@@ -62,7 +62,7 @@ const networkRecordSchema = v.object({
   mtu: mtuSchema,
   /** X25519 public key that authenticates probes. */
   probeKey: keySchema,
-  wireguard: v.optional(v.object({ ...publicKeySchema.entries, isInKernel: v.boolean() })),
+  wireguard: v.optional(v.object({ ...publicKeySchema.entries, inKernel: v.boolean() })),
   /** Results of probes over plain routes, with pod addresses and no tunnel. */
   routes: measurementsSchema,
   /** Results of probes on the tunnel port. */

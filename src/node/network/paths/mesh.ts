@@ -124,7 +124,7 @@ export class Mesh {
       segment: own === undefined ? address : formatCidr(cidrOf(own.address)),
       mtu: this.#mtu,
       probeKey: this.#state.probeKey.key,
-      wireguard: implementation && { key, proof, isInKernel: implementation === "kernel" },
+      wireguard: implementation && { key, proof, inKernel: implementation === "kernel" },
       ...this.#measured,
     };
   }

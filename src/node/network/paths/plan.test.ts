@@ -8,8 +8,8 @@ import { neighborsInRing, planTargets } from "./targets.ts";
 
 const seed = Buffer.alloc(32, 7).toString("base64");
 const { key, proof } = keyPairOf(seed, "n1");
-const kernel = { key, proof, isInKernel: true };
-const program = { key, proof, isInKernel: false };
+const kernel = { key, proof, inKernel: true };
+const program = { key, proof, inKernel: false };
 
 const member = (number: number, record: Partial<NetworkRecord> | undefined, more: Partial<Member> = {}): Member => ({
   name: `n${number}`,

@@ -99,7 +99,7 @@ const hasProvenSegment = ({ record }: Member): boolean => Object.values(record!.
 function chooseTunnel(a: Member, b: Member): Encapsulation {
   const abilities = [a, b].map(({ record }) => record!.wireguard);
   if (asksFor("wireguard", a, b)) return abilities.includes(undefined) ? "blocked" : "wireguard";
-  return !asksFor("vxlan", a, b) && abilities.every((each) => each?.isInKernel) ? "wireguard" : "vxlan";
+  return !asksFor("vxlan", a, b) && abilities.every((each) => each?.inKernel) ? "wireguard" : "vxlan";
 }
 
 function stateOfTunnel(a: Member, b: Member): Hop["state"] {

@@ -19,18 +19,18 @@ const keepaliveSeconds = 25;
 
 export class WireGuardDevice {
   readonly #name: string;
-  #isInKernel: boolean | undefined;
+  #inKernel: boolean | undefined;
   #applied: readonly WireGuardPeer[] | undefined;
 
   /** Defaults to the kernel implementation if that is available. */
   constructor(name: string, implementation?: Implementation) {
     this.#name = name;
-    this.#isInKernel = implementation && implementation === "kernel";
+    this.#inKernel = implementation && implementation === "kernel";
   }
 
   get implementation(): Implementation | undefined {
     // Check only once, because each check makes the kernel search for its module.
-    if ((this.#isInKernel ??= kernelHasWireGuard())) return "kernel";
+    if ((this.#inKernel ??= kernelHasWireGuard())) return "kernel";
     return findWireGuardGo() === undefined ? undefined : "wireguard-go";
   }
 
@@ -40,15 +40,15 @@ export class WireGuardDevice {
     const link = route.link(this.#name);
     if (link !== undefined) {
       // The kernel module may have been installed since wireguard-go was started.
-      if ((link.kind === "wireguard") === this.#isInKernel) return;
+      if ((link.kind === "wireguard") === this.#inKernel) return;
       route.deleteLink(link.index);
     }
-    if (this.#isInKernel) route.addDevice({ name: this.#name, kind: "wireguard" });
+    if (this.#inKernel) route.addDevice({ name: this.#name, kind: "wireguard" });
     else await startWireGuardGo(this.#name);
   }
 
   async configure(privateKey: string, peers: readonly WireGuardPeer[]): Promise<void> {
-    const [read, apply] = this.#isInKernel ? [readWireGuard, changeWireGuard] : [readWireGuardGo, changeWireGuardGo];
+    const [read, apply] = this.#inKernel ? [readWireGuard, changeWireGuard] : [readWireGuardGo, changeWireGuardGo];
     const change = planChange(await read(this.#name), { privateKey, peers, applied: this.#applied ?? peers });
     if (change.identity || change.peers.length > 0) await apply(this.#name, change);
     this.#applied = peers;

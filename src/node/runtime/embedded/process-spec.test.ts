@@ -116,8 +116,8 @@ test("exec as another user keeps the container's groups, unless it names a group
 });
 
 test("the stop signal comes from the container, then from the image, and defaults to SIGTERM", () => {
-  const signalOf = (stopSignal: string | undefined, ofImage: string) =>
-    resolveStopSignal(configOf({}, { stopSignal }), { ...image, stopSignal: ofImage });
+  const signalOf = (stopSignal: string | undefined, fromImage: string) =>
+    resolveStopSignal(configOf({}, { stopSignal }), { ...image, stopSignal: fromImage });
   expect([signalOf("SIGINT", "SIGQUIT"), signalOf(undefined, "SIGQUIT"), signalOf(undefined, "?")]).toEqual([2, 3, 15]);
   expect(() => signalOf("SIGNONE", "")).toThrow(failure("CreateFailed", "unknown stop signal SIGNONE"));
 });

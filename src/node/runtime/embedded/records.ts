@@ -53,7 +53,7 @@ export const sandboxRecordPath = (paths: Paths, id: string) => join(sandboxPath(
 export const shimConfigPath = (paths: Paths, id: string) => join(sandboxPath(paths, id), "shim.json");
 export const pauseRecordPath = (paths: Paths, id: string) => join(sandboxPath(paths, id), "pause.json");
 export const monitorRecordPath = (paths: Paths, id: string) => join(containerPath(paths, id), "monitor.json");
-export const programPath = (paths: Paths, name: string) => join(paths.directory, "programs", name);
+export const programPath = (paths: Paths, name: string) => join(paths.directory, "bin", name);
 export const shimLogPath = (paths: Paths) => join(paths.directory, "shim.log");
 export const shimRecordPath = (paths: Paths) => join(paths.runDirectory, "shim.json");
 export const controlSocketPath = (paths: Paths) => join(paths.runDirectory, "shim.control");

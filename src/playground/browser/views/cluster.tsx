@@ -137,8 +137,8 @@ interface Marks extends Shown {
 
 function NodeCard({ visit, node: figure, marked }: Marks & { readonly node: NodeFigure }) {
   const t = words();
-  const { name: node, isUp, isCutOff, isServer, raft, pods } = figure;
-  const state = isUp ? (isCutOff ? "cutOff" : figure.state) : "off";
+  const { name: node, isUp, isPartitioned, isServer, raft, pods } = figure;
+  const state = isUp ? (isPartitioned ? "partition" : figure.state) : "off";
   const role = raft?.role === "leader" || raft?.role === "follower" ? raft.role : "candidate";
   return (
     <div class="node" data-node={node} data-state={state} data-role={raft && role} role="group" aria-label={node}>
@@ -150,9 +150,9 @@ function NodeCard({ visit, node: figure, marked }: Marks & { readonly node: Node
         <Button
           look="quiet"
           icon="unplug"
-          label={t.cutOff(node)}
-          isPressed={isCutOff}
-          onClick={() => visit.act({ type: isCutOff ? "reconnect" : "cutOff", node })}
+          label={t.partition(node)}
+          isPressed={isPartitioned}
+          onClick={() => visit.act({ type: isPartitioned ? "reconnect" : "partition", node })}
         />
         <Button
           look={isUp ? "quiet" : "primary"}

@@ -1,13 +1,13 @@
 /** Draws the pending message as an arrow between cluster components. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Button } from "#dashboard/browser/index.ts";
-import type { Message, Party } from "#lab/library/public.ts";
+import type { Message, Participant } from "#lab/library/public.ts";
 import type { Steps } from "../../engine/index.ts";
 import { sentenceOf } from "../../texts.ts";
 import type { Visit } from "../visit.ts";
 import { words } from "../words.ts";
 
-type Component = Party["component"];
+type Component = Participant["component"];
 type Point = readonly [x: number, y: number];
 
 const centers: Readonly<Record<Component, Point>> = {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 export interface Targets {
   /** Any user can enter this directory. */
   readonly dataDirectory: string;
-  readonly podLogs: string;
+  readonly podLogsDir: string;
   readonly agentPid: number;
   readonly controlGroup: string;
   /** A process in a container. */
@@ -32,7 +32,7 @@ const files: readonly UserAttack[] = [
   ["reads the keys that encrypt Secrets", ({ dataDirectory }) => read(dataDirectory, "encryption.keys"), refused],
   ["reads any file of the node", ({ dataDirectory }) => find(dataDirectory, constants.R_OK), nothing],
   ["changes any file of the node", ({ dataDirectory }) => find(dataDirectory, constants.W_OK), nothing],
-  ["reads the logs of containers", ({ podLogs }) => find(podLogs, constants.R_OK), nothing],
+  ["reads the logs of containers", ({ podLogsDir }) => find(podLogsDir, constants.R_OK), nothing],
   ["changes the limits of a pod", ({ controlGroup }) => find(controlGroup, constants.W_OK), nothing],
 ];
 

@@ -90,11 +90,13 @@ async function refuseDownNodes(
         `Start it, or run "agent member remove ${server.name}" and join it again later`,
     );
   }
-  const down = nodes.find(({ name, trouble }) => trouble !== undefined && ![...without, ...skipped].includes(name));
+  const down = nodes.find(
+    ({ name, unhealthyReason }) => unhealthyReason !== undefined && ![...without, ...skipped].includes(name),
+  );
   if (down === undefined) return;
   const remedy = down.role === "worker" ? `pass --without ${down.name}` : `run "agent member remove ${down.name}"`;
   throw new UsageError(
-    `cannot rotate a CA, because ${down.name} ${down.trouble}. Nothing was changed. Start that node, or ${remedy}`,
+    `cannot rotate a CA, because ${down.name} ${down.unhealthyReason}. Nothing was changed. Start that node, or ${remedy}`,
   );
 }
 

@@ -80,7 +80,7 @@ interface AuthorityView {
   readonly node: string;
   readonly name: string;
   readonly fingerprint: string;
-  readonly isSigning: boolean;
+  readonly signing: boolean;
   /** Expiry time. Empty for the ServiceAccount token key, which never expires. */
   readonly ends: string;
 }
@@ -102,11 +102,11 @@ function viewOf({ nodes, replacements, warnings }: CertificateList, nowMs: numbe
       })),
     ),
     authorities: nodes.flatMap(({ node, authorities: known }) =>
-      known.map(({ name, fingerprint, isSigning, notAfterMs }) => ({
+      known.map(({ name, fingerprint, signing, notAfterMs }) => ({
         node,
         name,
         fingerprint,
-        isSigning,
+        signing,
         ends: notAfterMs === 0 ? "" : time(notAfterMs),
       })),
     ),
@@ -125,8 +125,8 @@ function formatCertificates(view: CertificatesView, hasNodes: boolean): string {
     return ofNode(node, [name, purpose, shown || "-", authority, day(ends), leftOf(daysLeft), day(renewal)]);
   });
   const heads = ["CERTIFICATE", "FOR", "NAMES", "SIGNED BY", "EXPIRES", "LEFT", "RENEWAL"];
-  const known = view.authorities.map(({ node, name, isSigning, fingerprint, ends }) =>
-    ofNode(node, [name, isSigning ? "signs" : "trusted", day(ends) || "never", fingerprint.slice(0, 12)]),
+  const known = view.authorities.map(({ node, name, signing, fingerprint, ends }) =>
+    ofNode(node, [name, signing ? "signs" : "trusted", day(ends) || "never", fingerprint.slice(0, 12)]),
   );
   return [
     formatTable(ofNode("NODE", heads), rows),

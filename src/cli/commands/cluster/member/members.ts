@@ -12,13 +12,13 @@ export const memberPath = (name: string): string => `${membersPath}/${encodeURIC
 export async function changeMember(
   io: Io,
   name: string,
-  wants: "voter" | "learner",
+  requestedRole: "voter" | "learner",
   options: ConnectionOptions,
 ): Promise<void> {
-  const members = await withProgress(io, `making ${name} a ${wants}`, () =>
-    requestJson<readonly MemberInfo[]>(io, options, "PATCH", memberPath(name), { wants }),
+  const members = await withProgress(io, `making ${name} a ${requestedRole}`, () =>
+    requestJson<readonly MemberInfo[]>(io, options, "PATCH", memberPath(name), { requestedRole }),
   );
   const voters = members.filter(({ role }) => role === "leader" || role === "voter").map((each) => each.name);
-  const outcome = wants === "voter" ? `${name} votes` : `${name} no longer votes, but keeps its replica`;
+  const outcome = requestedRole === "voter" ? `${name} votes` : `${name} no longer votes, but keeps its replica`;
   io.out(`${outcome}. ${voters.length === 1 ? "The only voter is" : "The voters are"} ${voters.join(", ")}.\n`);
 }

@@ -23,21 +23,21 @@ export const snapshotListCommand = syntax.runs(listSnapshots);
 const targetAnswersWithinMs = 30_000;
 
 /** Without a location, lists the snapshots in the data directory and in the schedule's target. */
-async function listSnapshots(io: Io, place: string | undefined, options: Options): Promise<number> {
-  const location = locationOf(place ?? defaultFolder(options), options);
+async function listSnapshots(io: Io, target: string | undefined, options: Options): Promise<number> {
+  const location = locationOf(target ?? defaultFolder(options), options);
   const [stored, schedule] = await withProgress(io, "listing the snapshots", () =>
-    Promise.all([location.list(), place === undefined ? askForSchedule(io, options) : undefined]),
+    Promise.all([location.list(), target === undefined ? askForSchedule(io, options) : undefined]),
   );
   const places = new Map<string, readonly StoredSnapshot[]>([[location.description, stored]]);
   if (schedule) places.set(schedule.target, schedule.files);
   const listed = [...places]
-    .flatMap(([place, files]) => snapshotsAmong(files).map((snapshot) => ({ ...snapshot, place })))
+    .flatMap(([target, files]) => snapshotsAmong(files).map((snapshot) => ({ ...snapshot, target })))
     .sort((a, b) => a.time.localeCompare(b.time));
   if (isDataFormat(options.output)) {
     io.out(formatData(listed, options.output));
   } else {
     if (schedule) io.out(formatSchedule(schedule.status));
-    const rows = listed.map(({ name, time, sizeBytes, place }) => [name, time, formatBytes(sizeBytes), place]);
+    const rows = listed.map(({ name, time, sizeBytes, target }) => [name, time, formatBytes(sizeBytes), target]);
     if (rows.length > 0) io.out(formatTable(["NAME", "TIME", "SIZE", "LOCATION"], rows));
     else if (!schedule?.problem)
       io.error(`No snapshots in ${[...places.keys()].join(" or ")}. Create one with "agent snapshot save".\n`);

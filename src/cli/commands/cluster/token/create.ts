@@ -29,7 +29,7 @@ async function create(io: Io, options: Options): Promise<void> {
   await issueToken(io, options, {
     ...(ttl === undefined ? {} : { ttlMs: parseDuration(ttl) }),
     ...(role === undefined ? {} : { role }),
-    ...(uses === undefined ? {} : { usesMax: Number(uses) }),
+    ...(uses === undefined ? {} : { maxUses: Number(uses) }),
     ...(description === undefined ? {} : { description }),
   });
 }

@@ -19,11 +19,11 @@ async function listTokens(io: Io, options: Options): Promise<void> {
   const all = await requestJson<readonly TokenInfo[]>(io, options, "GET", tokensPath);
   if (isDataFormat(options.output)) return io.out(formatData(all, options.output));
   if (all.length === 0) return io.error('No tokens. Create one with "agent token create".\n');
-  const rows = all.map(({ id, role, expires, isExpired, uses, usesMax, lastUsed, lastUsedBy, description }) => [
+  const rows = all.map(({ id, role, expires, expired, uses, maxUses, lastUsed, lastUsedBy, description }) => [
     id,
     role,
-    isExpired ? "expired" : expires || "never",
-    usesMax === 0 ? String(uses) : `${uses} of ${usesMax}`,
+    expired ? "expired" : expires || "never",
+    maxUses === 0 ? String(uses) : `${uses} of ${maxUses}`,
     lastUsed === "" ? "never" : `${lastUsed} by ${lastUsedBy}`,
     description,
   ]);

@@ -16,8 +16,8 @@ export async function issueToken(
   if (isDataFormat(options.output)) return io.out(formatData(created, options.output));
   io.out(`${created.token}\n`);
   const until = created.expires === "" ? "does not expire" : `expires ${created.expires}`;
-  const { usesMax, role } = created;
-  const forWhom = usesMax === 0 ? `any number of ${role}s` : usesMax === 1 ? `one ${role}` : `${usesMax} ${role}s`;
+  const { maxUses, role } = created;
+  const forWhom = maxUses === 0 ? `any number of ${role}s` : maxUses === 1 ? `one ${role}` : `${maxUses} ${role}s`;
   io.error(
     `For ${forWhom}; it ${until}. Save it in a file on the new node, and run there: agent join <this node's address> --token-file <file>\n`,
   );

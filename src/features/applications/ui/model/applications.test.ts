@@ -139,7 +139,7 @@ const backup = object<never>(
     status: {
       phase: "Completed",
       startTime: time,
-      volumes: [{ name: "pv", copies: [{ place: "a", snapshotId: "b" }] }],
+      volumes: [{ name: "pv", copies: [{ location: "a", snapshotId: "b" }] }],
     },
   },
 );

@@ -88,11 +88,11 @@ export interface BackupStatus {
 }
 
 /**
- * Identifies a repository. `place` is the backup target, which holds one subdirectory per repository: a restic URL,
+ * Identifies a repository. `location` is the backup target, which holds one subdirectory per repository: a restic URL,
  * `node:NODE:/DIRECTORY`, or `node:NODE` for the default inside that node's data directory.
  */
 export interface RepositoryName {
-  readonly place: string;
+  readonly location: string;
   /** Name of the node that writes to the repository, or `clusterRepository`. */
   readonly name: string;
 }
@@ -103,7 +103,7 @@ export interface PinnedRepository extends RepositoryName {
 }
 
 export interface SnapshotCopy {
-  readonly place: string;
+  readonly location: string;
   readonly snapshotId: string;
 }
 
@@ -126,14 +126,14 @@ export interface SavedVolume {
   /** Set if the source was a directory or file on the node. */
   readonly hostPath?: {
     readonly path: string;
-    readonly isFile?: boolean;
+    readonly singleFile?: boolean;
     /** If the node is gone, a cluster restore may put the files on a server without asking. */
-    readonly isMovable?: boolean;
+    readonly movable?: boolean;
   };
   /** The source was NFS, a CSI volume or a device. A cluster restore does not restore such sources. */
-  readonly isExternal?: boolean;
+  readonly external?: boolean;
   /** The claim was deleted and the volume was retained. */
-  readonly isReleased?: boolean;
+  readonly released?: boolean;
   readonly node: string;
   /** Volumes that share a pod are captured at the same point in time, as a group named after its first volume. */
   readonly group: string;
@@ -148,7 +148,7 @@ export interface BackupSchedule extends KubeObject {
     readonly schedule: string;
     readonly target: BackupTarget;
     readonly keep?: Retention;
-    readonly verifyEveryDays?: number;
+    readonly verificationIntervalDays?: number;
     readonly suspend?: boolean;
   };
   readonly status?: BackupScheduleStatus;
@@ -169,11 +169,11 @@ export interface BackupScheduleStatus {
   /** Why the schedule is invalid. */
   readonly message?: string | undefined;
   readonly lastScheduleTime?: string | undefined;
-  readonly lastSuccessTime?: string | undefined;
+  readonly lastSuccessfulTime?: string | undefined;
   readonly lastVerificationTime?: string | undefined;
-  readonly nextTime?: string | undefined;
+  readonly nextScheduleTime?: string | undefined;
   /** Deadline after which the next complete backup is overdue. */
-  readonly lateTime?: string | undefined;
+  readonly overdueTime?: string | undefined;
 }
 
 const setting = (description: string, value: number, minimum = 0): JSONSchemaProps => ({
@@ -187,7 +187,7 @@ const limit = (description: string, value: number): JSONSchemaProps => ({
   ...setting(description, value, 1),
   maximum: backupLimitSecondsMax,
 });
-const copies = listOf(object({ place: text, snapshotId: text }));
+const copies = listOf(object({ location: text, snapshotId: text }));
 
 const target = object(
   {
@@ -240,16 +240,16 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     passwordGeneration: text,
     startTime: text,
     completionTime: text,
-    repositories: listOf(object({ place: text, name: text, keyDigest: text })),
+    repositories: listOf(object({ location: text, name: text, keyDigest: text })),
     substitution: text,
     volumes: listOf(
       object({
         name: text,
         claim: text,
         claimUid: text,
-        hostPath: object({ path: text, isFile: { type: "boolean" }, isMovable: { type: "boolean" } }),
-        isExternal: { type: "boolean" },
-        isReleased: { type: "boolean" },
+        hostPath: object({ path: text, singleFile: { type: "boolean" }, movable: { type: "boolean" } }),
+        external: { type: "boolean" },
+        released: { type: "boolean" },
         node: text,
         group: text,
         capacityBytes: count,
@@ -269,11 +269,11 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
       time: text,
       error: text,
       substitution: text,
-      failedRepositories: listOf(object({ place: text, name: text })),
+      failedRepositories: listOf(object({ location: text, name: text })),
     }),
     lostCopies: copies,
     lostAtSequence: count,
-    uncheckedRepositories: listOf(object({ place: text, name: text, error: text })),
+    uncheckedRepositories: listOf(object({ location: text, name: text, error: text })),
     discardError: text,
   }),
 });
@@ -287,7 +287,7 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
     { name: "Schedule", type: "string", jsonPath: ".spec.schedule" },
     { name: "Location", type: "string", jsonPath: ".spec.target.location" },
     { name: "Suspend", type: "boolean", jsonPath: ".spec.suspend" },
-    { name: "Last success", type: "date", jsonPath: ".status.lastSuccessTime" },
+    { name: "Last success", type: "date", jsonPath: ".status.lastSuccessfulTime" },
   ],
   spec: object(
     {
@@ -302,7 +302,7 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
         }),
         default: {},
       },
-      verifyEveryDays: setting("Days between verifications, which read and check all data.", 7, 1),
+      verificationIntervalDays: setting("Days between verifications, which read and check all data.", 7, 1),
       suspend: { type: "boolean", description: "Stop creating and deleting backups." },
     },
     ["schedule", "target"],
@@ -310,9 +310,9 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
   status: object({
     message: text,
     lastScheduleTime: text,
-    lastSuccessTime: text,
+    lastSuccessfulTime: text,
     lastVerificationTime: text,
-    nextTime: text,
-    lateTime: text,
+    nextScheduleTime: text,
+    overdueTime: text,
   }),
 });

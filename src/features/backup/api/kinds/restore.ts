@@ -42,10 +42,10 @@ export interface RestoreStatus {
   /** What could not be restored. */
   readonly warnings?: readonly string[];
   /** Start of the current phase (RFC 3339). */
-  readonly since?: string;
+  readonly lastTransitionTime?: string;
   readonly node?: string;
   /** Destination directory for each volume. */
-  readonly folders?: readonly string[];
+  readonly directories?: readonly string[];
 }
 
 export const { reference: restores, definition: restoreDefinition } = defineOwnKind<Restore>({
@@ -111,8 +111,8 @@ export const { reference: restores, definition: restoreDefinition } = defineOwnK
     message: text,
     error: text,
     warnings: listOf(text),
-    since: text,
+    lastTransitionTime: text,
     node: text,
-    folders: listOf(text),
+    directories: listOf(text),
   }),
 });

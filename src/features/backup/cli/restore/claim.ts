@@ -30,7 +30,7 @@ export async function restoreClaim(
   const savedIn = (from: Backup) => {
     const named = restorableVolumes(from).filter((each) => each.claim === source);
     return (
-      named.find((each) => each.name === volume?.metadata.name) ?? named.find((each) => !each.isReleased) ?? named[0]
+      named.find((each) => each.name === volume?.metadata.name) ?? named.find((each) => !each.released) ?? named[0]
     );
   };
   const backup = await chooseBackup(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);

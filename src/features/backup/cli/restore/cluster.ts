@@ -97,7 +97,7 @@ async function writeDataDirectory(
   const choice = !planned.isDecided && io.canAsk ? await askAboutNodes(io, planned.nodes) : {};
   if (choice === undefined) return false;
 
-  const from = tagOf(snapshot, "place");
+  const from = tagOf(snapshot, "location");
   const to = source.url.startsWith("/") ? targetOnNode(nodeName, source.url) : source.url;
   const host = repositoryHostOf(from);
   const { nodes } = await planRestore(store, { ...given, ...choice });
@@ -106,7 +106,7 @@ async function writeDataDirectory(
   const staysOnHost =
     !to.startsWith("node:") &&
     nodes.some((each) => each.name === host?.nodeName && each.role === "worker" && !each.isExcluded);
-  const backup = { ...saved, status: { ...saved.status!, state: [{ place: from, snapshotId: snapshot.id }] } };
+  const backup = { ...saved, status: { ...saved.status!, state: [{ location: from, snapshotId: snapshot.id }] } };
   const restored = { backup, moved: staysOnHost ? undefined : { from, to }, secret: source.secret };
   const outcome = await withProgress(io, `restoring into ${dataDirectory}`, () =>
     restoreNode(store, {
@@ -129,13 +129,13 @@ async function writeDataDirectory(
 
 /** Describes which directories the restore creates on this machine, and which backed-up volumes it skips. */
 function describeOtherVolumes({ status }: Backup, nodeName: string, others: readonly OtherNode[]): string {
-  const lineOf = ({ name, claim, node, hostPath, isExternal }: SavedVolume): string => {
-    if (isExternal) {
+  const lineOf = ({ name, claim, node, hostPath, external }: SavedVolume): string => {
+    if (external) {
       const command = `agent volume restore ${shellWord(claim || name)} --path DIRECTORY --node ${nodeName}`;
       return `${claim || name} is on external storage and is not restored. To get the backed-up files, run "${command}".`;
     }
     const isAwaited = others.some((each) => each.name === node && !each.isExcluded);
-    if (hostPath === undefined || isAwaited || (node !== nodeName && !hostPath.isMovable)) return "";
+    if (hostPath === undefined || isAwaited || (node !== nodeName && !hostPath.movable)) return "";
     const { path } = hostPath;
     const info = statSync(path, { throwIfNoEntry: false });
     if (info === undefined || (info.isDirectory() && readdirSync(path).every((entry) => entry === "lost+found")))

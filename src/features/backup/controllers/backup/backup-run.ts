@@ -99,7 +99,7 @@ export class BackupRun {
     // Whatever interrupted an earlier attempt, such as a power failure, may also have restarted the nodes that the
     // attempt used.
     this.#unreachableNodes = new UnreachableNodes(
-      [...this.#touched.values()].flatMap(({ place, name }) => [name, repositoryHostOf(place)?.nodeName ?? name]),
+      [...this.#touched.values()].flatMap(({ location, name }) => [name, repositoryHostOf(location)?.nodeName ?? name]),
     );
   }
 
@@ -304,8 +304,8 @@ export class BackupRun {
   }
 
   /** Retries `work` while the repository host is unreachable. */
-  #retry<T>({ place }: RepositoryName, work: () => Promise<T>): Promise<T> {
-    return this.#unreachableNodes.retry(this.#context, repositoryHostOf(place)?.nodeName, work);
+  #retry<T>({ location }: RepositoryName, work: () => Promise<T>): Promise<T> {
+    return this.#unreachableNodes.retry(this.#context, repositoryHostOf(location)?.nodeName, work);
   }
 
   /** Returns the repositories that the node can write to, and records an error for each of the other repositories. */
@@ -317,7 +317,7 @@ export class BackupRun {
       try {
         await this.#prepare(repositories, name);
         const repository = await this.#retry(name, () => repositories.forNode(name, nodeName, "append"));
-        return [{ place: name.place, repository }];
+        return [{ location: name.location, repository }];
       } catch (error) {
         this.#errors.add(errorMessage(error));
         return [];
@@ -360,12 +360,12 @@ export class BackupRun {
     save: (repository: OpenRepository, options: SaveOptions) => Promise<Saved>,
   ): Promise<readonly SnapshotCopy[]> {
     const saveTo = async (name: RepositoryName) => {
-      const tags = [...this.#tags(), `part=${part}`, `place=${name.place}`];
+      const tags = [...this.#tags(), `part=${part}`, `place=${name.location}`];
       await this.#prepare(repositories, name);
       const repository = await this.#retry(name, () => repositories.onLeader(name, "append"));
       return save(repository, { host: "kubun", tags });
     };
-    this.#progress.set(part, `saving to ${names.map(({ place }) => place).join(" and ")}`);
+    this.#progress.set(part, `saving to ${names.map(({ location }) => location).join(" and ")}`);
     // Write the copies concurrently, so that a stalled repository host does not block the others.
     const results = await Promise.allSettled(names.map(saveTo));
     this.#progress.delete(part);
@@ -374,7 +374,7 @@ export class BackupRun {
       if (result.status === "rejected") this.#errors.add(errorMessage(result.reason));
       else {
         this.#count(result.value, copies);
-        copies.push({ place: names[index]!.place, snapshotId: result.value.snapshotId });
+        copies.push({ location: names[index]!.location, snapshotId: result.value.snapshotId });
       }
     }
     return copies;
@@ -496,26 +496,26 @@ export class BackupRun {
     for (const [index, source] of group.sources.entries()) {
       const copies: SnapshotCopy[] = [];
       let sizeBytes = 0;
-      for (const [position, { place }] of granted.entries()) {
+      for (const [position, { location }] of granted.entries()) {
         const saved = snapshots[index]![position]!;
         if ("error" in saved) this.#errors.add(`${source.id} was not saved: on ${nodeName}, ${saved.error}`);
         else {
           this.#count(saved, copies);
-          copies.push({ place, snapshotId: saved.snapshotId });
+          copies.push({ location, snapshotId: saved.snapshotId });
           ({ sizeBytes } = saved);
         }
       }
       if (copies.length === 0) continue;
       const { name, type, path, volume, project } = source;
       // A compromised worker controls the contents of its snapshots, so by default they are not restored onto a server.
-      const isMovable = isServer || project !== undefined || volume !== undefined;
+      const movable = isServer || project !== undefined || volume !== undefined;
       this.#volumes.push({
         name,
         claim: volume ? claimOfVolume(volume) : "",
         claimUid: volume?.spec!.claimRef?.uid,
-        ...(volume?.status?.phase === "Released" && { isReleased: true }),
-        ...(path !== undefined && { hostPath: { path, isFile: files.has(source), isMovable } }),
-        ...(type === "Mounted" && { isExternal: true }),
+        ...(volume?.status?.phase === "Released" && { released: true }),
+        ...(path !== undefined && { hostPath: { path, singleFile: files.has(source), movable } }),
+        ...(type === "Mounted" && { external: true }),
         node: nodeName,
         group: group.sources[0]!.name,
         capacityBytes: storageBytes(volume?.spec!.capacity),
@@ -571,6 +571,6 @@ interface GroupOnNode {
 }
 
 interface GrantedRepository {
-  readonly place: string;
+  readonly location: string;
   readonly repository: Repository;
 }

@@ -34,7 +34,7 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
     } catch (error) {
       context.signal.throwIfAborted();
       errors.push(error);
-      failedRepositories.push({ place: name.place, name: name.name });
+      failedRepositories.push({ location: name.location, name: name.name });
     }
   }
   return {
@@ -60,7 +60,7 @@ export async function discardBackups(
   const tags = new Set(discarded.map(uidTagOf));
   for (const name of names) {
     try {
-      const host = repositoryHostOf(name.place)?.nodeName;
+      const host = repositoryHostOf(name.location)?.nodeName;
       if (host && !(await ifFound(context.client.get(resourceReferences.nodes, { name: host })))) continue;
       const repository = await repositories.onLeader(name, "full");
       const own = (await repository.snapshots()).filter((snapshot) => snapshot.tags?.some((tag) => tags.has(tag)));
@@ -70,7 +70,7 @@ export async function discardBackups(
     } catch (error) {
       context.signal.throwIfAborted();
       // A missing repository counts as deleted, except in a node directory, whose disk may just be unmounted.
-      if (repositoryHostOf(name.place)?.folder === undefined && hasReason(error, "NoRepository")) continue;
+      if (repositoryHostOf(name.location)?.folder === undefined && hasReason(error, "NoRepository")) continue;
       // A failed attempt may not have created a repository, or may have found a repository with a different password.
       const hasData = (backup: Backup) =>
         copiedRepositories(backup).some((each) => keyOfRepository(each) === keyOfRepository(name));

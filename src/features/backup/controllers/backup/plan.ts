@@ -188,15 +188,15 @@ function repositoriesOf(
   facts: BackupFacts,
 ): readonly RepositoryName[] {
   const { target, nodes, earlier } = facts;
-  if (target.location !== otherNodes) return [{ place: target.location, name }];
+  if (target.location !== otherNodes) return [{ location: target.location, name }];
   const used = endedBackups(earlier)
     .flatMap(copiedRepositories)
     .filter((each) => each.name === name);
   const candidates = nodes
     .filter((node) => node.metadata.name !== writer && isAvailable(node, facts))
     .map(({ metadata, spec }) => {
-      const place = targetOnNode(metadata.name!);
-      const age = used.findIndex((each) => each.place === place);
+      const location = targetOnNode(metadata.name!);
+      const age = used.findIndex((each) => each.location === location);
       const rank = [
         Number(spec?.unschedulable === true && age < 0),
         Number(metadata.labels?.[nodePoolLabel] !== undefined),
@@ -204,10 +204,12 @@ function repositoriesOf(
         Number(metadata.labels?.[serverLabel] === undefined),
         Number(metadata.name! < writer),
       ];
-      return { place, rank };
+      return { location, rank };
     })
-    .sort((a, b) => a.rank.map((each, index) => each - b.rank[index]!).find(Boolean) ?? (a.place < b.place ? -1 : 1));
-  return candidates.slice(0, target.copies ?? copiesDefault).map(({ place }) => ({ place, name }));
+    .sort(
+      (a, b) => a.rank.map((each, index) => each - b.rank[index]!).find(Boolean) ?? (a.location < b.location ? -1 : 1),
+    );
+  return candidates.slice(0, target.copies ?? copiesDefault).map(({ location }) => ({ location, name }));
 }
 
 /** Returns all snapshots that make up the backup. */
@@ -220,10 +222,10 @@ export const snapshotsOf = (backup: Backup): readonly StoredSnapshot[] => partsO
 export const mayRecreateTarget = (location: string): boolean =>
   location === otherNodes || /^(s3|b2|gs|azure|swift):/.test(location);
 
-export const keyOfRepository = ({ place, name }: RepositoryName): string => `${place} ${name}`;
+export const keyOfRepository = ({ location, name }: RepositoryName): string => `${location} ${name}`;
 
 export const distinctRepositories = (all: readonly RepositoryName[]): readonly RepositoryName[] => [
-  ...new Map(all.map(({ place, name }) => [keyOfRepository({ place, name }), { place, name }])).values(),
+  ...new Map(all.map(({ location, name }) => [keyOfRepository({ location, name }), { location, name }])).values(),
 ];
 
 /** Returns the repositories that contain a snapshot of the backup. */

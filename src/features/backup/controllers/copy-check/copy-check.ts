@@ -54,7 +54,7 @@ export class CopyCheck {
   async run(ended: readonly Backup[], all: readonly Backup[], newestSequence: number): Promise<CheckOutcome> {
     this.#forgetCountsAfterPruning(ended, all);
     const names = distinctRepositories(ended.flatMap(copiedRepositories));
-    const onNodes = names.filter(({ place }) => repositoryHostOf(place) !== undefined);
+    const onNodes = names.filter(({ location }) => repositoryHostOf(location) !== undefined);
     const remote = names.filter((name) => !onNodes.includes(name));
     const listings = new Map<string, Listing>();
     const list = async (name: RepositoryName): Promise<void> => {
@@ -116,7 +116,7 @@ export class CopyCheck {
   async #read(name: RepositoryName, backup: Backup): Promise<Listing> {
     const message = `${labelOf(name)} did not respond within ${listMsMax / 1000} s`;
     using context = withDeadline(this.#context, { ms: listMsMax, message });
-    const host = repositoryHostOf(name.place);
+    const host = repositoryHostOf(name.location);
     if (host !== undefined) {
       const node = this.#nodeOf(host.nodeName);
       if (node === undefined) return { snapshotIds: [] };

@@ -52,7 +52,7 @@ export function judgeCopies(
   const isInherited = backup.metadata.annotations?.[restoredBackupAnnotation] !== undefined;
   const noticedAt = isInherited ? sequenceOf(backup) : newestSequence;
   return {
-    lostCopies: lost.map(({ place, snapshotId }) => ({ place, snapshotId })),
+    lostCopies: lost.map(({ location, snapshotId }) => ({ location, snapshotId })),
     uncheckedRepositories: copiedRepositories(backup).flatMap(unchecked),
     lostAtSequence: lost.some((copy) => !isCopyLost(backup, copy)) ? noticedAt : lostAtSequence,
   };

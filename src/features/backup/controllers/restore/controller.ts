@@ -78,7 +78,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
       const { metadata, status } = restore;
       const isOwner = (each: Restore) => each.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid);
       if (status!.phase === "Failed" || hasUnseenWarnings(restore)) return undefined;
-      const leftMs = (parseTime(status!.since) ?? 0) + succeededMs - world.clock.now();
+      const leftMs = (parseTime(status!.lastTransitionTime) ?? 0) + succeededMs - world.clock.now();
       // Keep a Restore that owns other Restores, because the garbage collector would delete those too.
       if (leftMs > 0 || [...informer.list()].some(isOwner))
         return { requeueAfterMs: leftMs > 0 ? leftMs : succeededMs };
@@ -109,15 +109,20 @@ export const restoreController = defineController<Restore, BackupOptions>({
             },
           ),
         );
-        const { phase, since, error } = restore.status ?? {};
-        const status = { ...next, since: next.phase === phase ? since! : formatTime(world.clock.now()) };
+        const { phase, lastTransitionTime, error } = restore.status ?? {};
+        const status = {
+          ...next,
+          lastTransitionTime: next.phase === phase ? lastTransitionTime! : formatTime(world.clock.now()),
+        };
         // Re-read the object, so that a conflict with a label change during the long run does not restart the work.
         const latest = await client.get(restores, { name });
         if (latest.metadata.uid === restore.metadata.uid) await writeStatus(client, restores, latest, status);
         if (next.error !== undefined && next.error !== error) {
           recorder.event(restore, { type: "Warning", reason: "RestoreFailed", message: next.error });
         }
-        return { requeueAfterMs: pollDelayMs(pollMs, world.clock.now() - (parseTime(status.since) ?? Infinity)) };
+        return {
+          requeueAfterMs: pollDelayMs(pollMs, world.clock.now() - (parseTime(status.lastTransitionTime) ?? Infinity)),
+        };
       },
     };
   },

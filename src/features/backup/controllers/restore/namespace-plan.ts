@@ -125,7 +125,7 @@ function planObject(saved: KubeObject, facts: NamespaceFacts): PlannedObject {
 /** A tenant can put any name in `spec.volumeName`, so only the binding that the backup recorded proves ownership. */
 const ownVolumesOf = ({ metadata: { name, uid } }: KubeObject, { source, volumes }: NamespaceFacts) =>
   volumes.filter(
-    ({ claim, claimUid, isReleased }) => claim === `${source}/${name}` && !isReleased && (claimUid ?? uid) === uid,
+    ({ claim, claimUid, released }) => claim === `${source}/${name}` && !released && (claimUid ?? uid) === uid,
   );
 
 /**

@@ -6,7 +6,7 @@ test.each([
   ["a permanent error stops at the first copy", new PermanentRestoreError("too large"), 1],
 ])("%s", async (_, error, count) => {
   const read = mock(() => Promise.reject(error));
-  const copies = ["node:a", "node:b"].map((place) => ({ place, snapshotId: "1" }));
+  const copies = ["node:a", "node:b"].map((location) => ({ location, snapshotId: "1" }));
   await expect(fromAnyCopy("the objects", copies, read)).rejects.toEqual(error);
   expect(read).toHaveBeenCalledTimes(count);
 });

@@ -17,9 +17,9 @@ export async function fromAnyCopy<T>(
 ): Promise<T> {
   if (copies.length === 0) throw new PermanentRestoreError(`the backup does not contain ${what}`);
   const errors = new Set<string>();
-  for (const { place, snapshotId } of copies) {
+  for (const { location, snapshotId } of copies) {
     try {
-      return await read({ place, name }, snapshotId);
+      return await read({ location, name }, snapshotId);
     } catch (error) {
       if (error instanceof PermanentRestoreError) throw error;
       errors.add(errorMessage(error));

@@ -67,7 +67,7 @@ export class HostPathRestore {
     if (isNodeReady(node)) return { phase: "Restoring", node: name };
     if (this.#isNamed) throw new PermanentRestoreError(`the node ${name} is not ready; choose another with --node`);
     if (node !== undefined) return { phase: "Pending", node: name, message: `waiting for the node ${name}` };
-    if (!this.#saved.hostPath?.isMovable) {
+    if (!this.#saved.hostPath?.movable) {
       throw new PermanentRestoreError(
         `${this.#path} was backed up from the worker ${name}, which is gone. To restore it on another node, run ${this.#commandFor("NODE")}`,
       );
@@ -119,7 +119,7 @@ export class HostPathRestore {
     const { target } = this.#backup.spec;
     const fill = {
       path: this.#path,
-      isFile: hostPath?.isFile === true,
+      isFile: hostPath?.singleFile === true,
       sizeBytes,
       restoreId: this.#restore.metadata.uid!,
       ...(this.#isNamed && { asideSuffix: this.#asideSuffix() }),

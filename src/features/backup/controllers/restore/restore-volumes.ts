@@ -69,45 +69,47 @@ export class VolumeRestore {
     if (spec.when === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
       // The kubelet keeps an existing directory, whose files are newer than the backup.
-      return { phase: "Restoring", node: own, folders: destinations.map(({ volume }) => localFolderOf(volume)) };
+      return { phase: "Restoring", node: own, directories: destinations.map(({ volume }) => localFolderOf(volume)) };
     }
     const node =
       (spec.node ?? own) === own && isNodeReady(ownNode) ? own : await this.#choose(chooseNode, destinations, own);
     return {
       phase: "Restoring",
       node,
-      folders: destinations.map(({ volume }) => newFolderOf(volume, metadata.uid!.slice(0, 8))),
+      directories: destinations.map(({ volume }) => newFolderOf(volume, metadata.uid!.slice(0, 8))),
     };
   }
 
   async carryOut(): Promise<RestoreStatus> {
     const { client } = this.#context;
-    const { node: nodeName = "", folders = [] } = this.#restore.status!;
+    const { node: nodeName = "", directories = [] } = this.#restore.status!;
     const planned = await this.#destinations();
-    const hasSwitched = planned.some(({ volume, exists }, index) => exists && localFolderOf(volume) === folders[index]);
+    const hasSwitched = planned.some(
+      ({ volume, exists }, index) => exists && localFolderOf(volume) === directories[index],
+    );
     if (!isNodeReady(await ifFound(client.get(nodes, { name: nodeName })))) {
       if (this.#restore.spec.when === "Missing" || !hasSwitched)
         return { phase: "Pending", message: `the node ${nodeName} is not ready` };
     }
-    await this.#fill(planned, nodeName, folders);
+    await this.#fill(planned, nodeName, directories);
 
     const destinations = await this.#destinations();
     const unneeded = hasSwitched ? undefined : await this.#whyUnneeded(destinations);
     if (unneeded !== undefined) {
-      for (const folder of folders) await removeFromNode(client, { nodeName, kind: "localVolumes", folder });
+      for (const folder of directories) await removeFromNode(client, { nodeName, kind: "localVolumes", folder });
       return { phase: "Succeeded", message: unneeded };
     }
     for (const [index, destination] of destinations.entries())
-      await this.#switch(destination, nodeName, folders[index]!);
-    await this.#replacePods(destinations, nodeName, folders);
-    return { phase: "Succeeded", node: nodeName, folders, message: `the files are on ${nodeName}` };
+      await this.#switch(destination, nodeName, directories[index]!);
+    await this.#replacePods(destinations, nodeName, directories);
+    return { phase: "Succeeded", node: nodeName, directories, message: `the files are on ${nodeName}` };
   }
 
   async #choose(chooseNode: ChooseNodeForVolumes, destinations: readonly Destination[], from: string): Promise<string> {
     const { node, when } = this.#restore.spec;
     // Host paths from a deleted node are restored on the leader, so volumes of the same pods must go there too.
     const followsHostPath = this.#backup.status!.volumes!.some(
-      ({ hostPath, group }) => hostPath?.isMovable && group === destinations[0]!.saved.group,
+      ({ hostPath, group }) => hostPath?.movable && group === destinations[0]!.saved.group,
     );
     const to = node ?? (when === "Missing" && followsHostPath ? this.#context.engine.nodeName : undefined);
     const present = destinations.filter(({ exists }) => exists);
@@ -125,13 +127,13 @@ export class VolumeRestore {
     throw new Error(`${to === undefined ? "no node can" : `the node ${to} cannot`} take the volume: ${choice.reason}`);
   }
 
-  async #fill(destinations: readonly Destination[], nodeName: string, folders: readonly string[]): Promise<void> {
+  async #fill(destinations: readonly Destination[], nodeName: string, directories: readonly string[]): Promise<void> {
     using repositories = await Repositories.of(this.#context, this.#backup);
     for (const [index, { saved, volume }] of destinations.entries()) {
       const sizes = { capacityBytes: storageBytes(volume.spec!.capacity), sizeBytes: saved.sizeBytes };
       const read: Parameters<typeof fromAnyCopy>[2] = async (name, snapshotId) => {
         const repository = await repositories.forNode(name, nodeName, "read");
-        const job: RestoreJob = { repository, snapshotId, folder: folders[index]!, ...sizes };
+        const job: RestoreJob = { repository, snapshotId, folder: directories[index]!, ...sizes };
         using context = withDeadline(this.#context, timeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
         await runJob(context, { nodeName, path: "restore", resultSchema: v.unknown() }, job);
       };
@@ -166,11 +168,11 @@ export class VolumeRestore {
   async #replacePods(
     destinations: readonly Destination[],
     nodeName: string,
-    folders: readonly string[],
+    directories: readonly string[],
   ): Promise<void> {
     const { client } = this.#context;
     const unique = this.#restore.metadata.uid!.slice(0, 8);
-    const replaced = destinations.filter(({ exists }, index) => exists && folders[index]!.endsWith(`.${unique}`));
+    const replaced = destinations.filter(({ exists }, index) => exists && directories[index]!.endsWith(`.${unique}`));
     for (const pod of (await this.#podsOf(replaced)).filter((each) => mustRestartFor(each, nodeName))) {
       const isAlive = isNodeReady(await ifFound(client.get(nodes, { name: pod.spec!.nodeName! })));
       await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });

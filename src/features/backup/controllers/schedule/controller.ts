@@ -64,12 +64,14 @@ export const backupScheduleController = defineController<BackupSchedule, BackupO
           (await writeStatus(client, backupSchedules, schedule, plan.status))?.metadata.resourceVersion,
         );
 
-        const { nextTime, lateTime, lastSuccessTime = "never" } = plan.status;
-        if ((parseTime(lateTime) ?? Infinity) <= nowMs) {
-          const message = `A complete backup is overdue. Last complete backup: ${lastSuccessTime}`;
-          recorder.event(schedule, { type: "Warning", reason: "BackupLate", message });
+        const { nextScheduleTime, overdueTime, lastSuccessfulTime = "never" } = plan.status;
+        if ((parseTime(overdueTime) ?? Infinity) <= nowMs) {
+          const message = `A complete backup is overdue. Last complete backup: ${lastSuccessfulTime}`;
+          recorder.event(schedule, { type: "Warning", reason: "BackupOverdue", message });
         }
-        const waits = [nextTime, lateTime].map((time) => (parseTime(time) ?? 0) - nowMs).filter((ms) => ms > 0);
+        const waits = [nextScheduleTime, overdueTime]
+          .map((time) => (parseTime(time) ?? 0) - nowMs)
+          .filter((ms) => ms > 0);
         return { requeueAfterMs: Math.min(requeueMsMax, ...waits) };
       },
     };

@@ -57,7 +57,7 @@ export function planSchedule(facts: ScheduleFacts): SchedulePlan {
   const known = {
     message,
     lastScheduleTime: before.lastScheduleTime,
-    lastSuccessTime: success ? timeOfBackup(success) : before.lastSuccessTime,
+    lastSuccessfulTime: success ? timeOfBackup(success) : before.lastSuccessfulTime,
     lastVerificationTime: latestPast([before.lastVerificationTime, ...verified]),
   };
   if (message !== undefined || spec.suspend) return { status: known, isDue: false, discard: [] };
@@ -74,23 +74,24 @@ export function planSchedule(facts: ScheduleFacts): SchedulePlan {
       : dueAtMs((ms) => after(ms)!, { lastMs, retryAtMs: retryTimeOf(ended[0], { lastMs, nowMs }) });
   const isDue = running === undefined && dueMs <= nowMs;
 
-  const sinceTime = known.lastSuccessTime ?? schedule.metadata.creationTimestamp;
+  const sinceTime = known.lastSuccessfulTime ?? schedule.metadata.creationTimestamp;
   const lateAfter = (ms: number) =>
-    known.lastSuccessTime === undefined
+    known.lastSuccessfulTime === undefined
       ? ms + firstBackupMsMax
       : lateAtMs(after(ms)!, { graceMs, lastDurationMs: durationOf(success) });
   const lateMs = isInFuture(sinceTime, nowMs)
-    ? Math.min(lateAfter(nowMs), parseTime(before.lateTime) ?? Infinity)
+    ? Math.min(lateAfter(nowMs), parseTime(before.overdueTime) ?? Infinity)
     : lateAfter(parseTime(sinceTime)!);
   const status = {
     ...known,
     lastScheduleTime: isDue ? formatTime(nowMs) : lastTime,
-    nextTime: formatTime(dueMs > nowMs ? dueMs : after(nowMs)!),
-    lateTime: formatTime(lateMs),
+    nextScheduleTime: formatTime(dueMs > nowMs ? dueMs : after(nowMs)!),
+    overdueTime: formatTime(lateMs),
   };
 
   const newest = ended.find((each) => each.status!.phase !== "Failed");
-  const isVerificationDue = nowMs - (parseTime(known.lastVerificationTime) ?? 0) >= (spec.verifyEveryDays ?? 7) * dayMs;
+  const isVerificationDue =
+    nowMs - (parseTime(known.lastVerificationTime) ?? 0) >= (spec.verificationIntervalDays ?? 7) * dayMs;
   const verify =
     isVerificationDue && !ended.some(isVerificationPending) && !newest?.status!.verification ? newest : undefined;
   return { status, isDue, verify, discard: expiredOf(ended, facts) };

@@ -111,14 +111,14 @@ function healthOf(
   // An application may be slow to open its port, and Docker would not mark it unhealthy for that.
   const readinessProbe =
     routedPort === undefined ? undefined : { tcpSocket: { port: routedPort }, periodSeconds: 5, failureThreshold: 60 };
-  const ofImage = compact({
-    ofImage: true,
+  const fromImage = compact({
+    fromImage: true,
     startPeriodSeconds,
     intervalSeconds: secondsOf(interval),
     timeoutSeconds: secondsOf(timeout),
     retries,
   });
-  return { readinessProbe, healthcheck: isOff ? readinessProbe && { ofImage: false } : ofImage };
+  return { readinessProbe, healthcheck: isOff ? readinessProbe && { fromImage: false } : fromImage };
 }
 
 /**

@@ -37,7 +37,7 @@ export interface TargetNode {
 }
 
 /** Node annotation that holds `TargetNode.sharedFolders`, one directory per line. */
-export const sharedFoldersAnnotation = "kubun.dev/shared-folders";
+export const sharedFoldersAnnotation = "kubun.dev/shared-directories";
 
 /** Node annotation that holds `TargetNode.localPorts`, separated by commas. */
 export const localPortsAnnotation = "kubun.dev/local-ports";

@@ -71,7 +71,7 @@ describe("the process", () => {
   test("restarts only if the file says so", () => {
     expect(web(fileOf("")).options?.restart).toBe("no");
     expect(web(fileOf("restart: always")).options?.restart).toBeUndefined();
-    expect(web(fileOf("restart: 'on-failure:2'")).options).toMatchObject({ restart: "on-failure", restartsMax: 2 });
+    expect(web(fileOf("restart: 'on-failure:2'")).options).toMatchObject({ restart: "on-failure", maxRestarts: 2 });
   });
 
   test("is a Job if another service waits for it to complete", () => {

@@ -92,13 +92,13 @@ function borrowed(context: ServiceContext): readonly (Attachment | undefined)[] 
         volumeOf(lender, { ...volume, read_only: volume.read_only || mode === "ro" }, at("volumes_from", index)),
       );
     const lent = [...borrowed(lender), ...own];
-    const ofImage = imageVolumesOf(
+    const fromImage = imageVolumesOf(
       lender,
       lent.flatMap((each) => each?.mount.mountPath ?? []),
     );
     return [
       ...lent,
-      ...ofImage.map((each) => (mode === "ro" ? { ...each, mount: { ...each.mount, readOnly: true } } : each)),
+      ...fromImage.map((each) => (mode === "ro" ? { ...each, mount: { ...each.mount, readOnly: true } } : each)),
     ];
   });
 }

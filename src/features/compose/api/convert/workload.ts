@@ -72,7 +72,7 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   if (isOneShot(context)) {
     const isRepeated = restart.restart === "on-failure";
     const spec: PodSpec = { ...template.spec!, restartPolicy: isRepeated ? "OnFailure" : "Never" };
-    const backoffLimit = isRepeated ? (restart.restartsMax ?? 2 ** 31 - 1) : 0;
+    const backoffLimit = isRepeated ? (restart.maxRestarts ?? 2 ** 31 - 1) : 0;
     const counts = { completions: replicas, parallelism: replicas, backoffLimit };
     return { apiVersion: "batch/v1", kind: "Job", metadata, spec: { ...counts, template: { ...template, spec } } };
   }
@@ -92,7 +92,7 @@ const uncheckedReadySeconds = 3;
 
 export function hasHealthcheck({ metadata = {}, spec }: PodTemplateSpec, facts: ImageFacts | undefined): boolean {
   const { name, readinessProbe } = spec!.containers[0]!;
-  const usesImage = containerOptionsOf({ metadata }, name)?.healthcheck?.ofImage === true;
+  const usesImage = containerOptionsOf({ metadata }, name)?.healthcheck?.fromImage === true;
   return readinessProbe?.exec !== undefined || (usesImage && facts?.hasHealthcheck === true);
 }
 
@@ -106,14 +106,14 @@ function isOneShot({ project, name, service }: ServiceContext): boolean {
   return isAwaited || service.restart === "no" || service.deploy?.restart_policy?.condition === "none";
 }
 
-type Restart = Pick<ContainerOptions, "restart" | "restartsMax">;
+type Restart = Pick<ContainerOptions, "restart" | "maxRestarts">;
 
 function restartOf({ service, notes, at }: ServiceContext): Restart {
   const policy = service.deploy?.restart_policy;
   const [word = "", count] = (policy ? (policy.condition ?? "any") : (service.restart ?? "no")).split(":");
   if (["always", "unless-stopped", "any"].includes(word)) return {};
   if (word === "on-failure")
-    return compact({ restart: "on-failure", restartsMax: policy?.max_attempts || Number(count) || undefined });
+    return compact({ restart: "on-failure", maxRestarts: policy?.max_attempts || Number(count) || undefined });
   if (!["no", "none", ""].includes(word)) notes.reject(at("restart"), "use no, always, unless-stopped or on-failure");
   return { restart: "no" };
 }

@@ -17,7 +17,7 @@ export type Condition = Dependency["condition"] | "settled";
 export type ConditionResult = "met" | { readonly failure: string } | undefined;
 
 /** An application may crash a few times while its dependencies are starting. */
-const restartsMax = 3;
+const maxRestarts = 3;
 const loadBalancerPatienceMs = 5_000;
 
 export function judge(snapshot: Snapshot, service: string, condition: Condition): ConditionResult {
@@ -74,7 +74,7 @@ function resultOf(state: ContainerState, condition: Condition): ConditionResult 
     return isSuccess ? "met" : { failure: `it exited with code ${state.exitCode}` };
   }
   if (condition === "service_started") return "met";
-  if (state.type === "restarting" && state.restarts >= restartsMax) {
+  if (state.type === "restarting" && state.restarts >= maxRestarts) {
     return { failure: `it keeps exiting with code ${state.exitCode}` };
   }
   if (condition === "service_completed_successfully") return undefined;

@@ -22,7 +22,7 @@ export function* storeProblems(
   if (hasRaft && !voters.some(({ role }) => role === "leader")) {
     const object = { kind: "Cluster", name: "store" };
     const [server] = localNode?.readyServers ?? [];
-    if (server) yield { code: "ServerCutOff", object: nodeNamed(localNode!.name), parameters: { server } };
+    if (server) yield { code: "ServerPartitioned", object: nodeNamed(localNode!.name), parameters: { server } };
     else if (voters.length === 1) yield { code: "OnlyVoterDown", object, parameters: { voter: voters[0]!.name } };
     else yield { code: "StoreWithoutLeader", object, parameters: { needed, voters: voters.length || 1 } };
   }
@@ -53,7 +53,8 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
     const ready = findCondition(status?.conditions, "Ready");
     const awaited = awaitedAs(each);
     if (awaited !== undefined) {
-      const code = awaited === "worker" ? "NodeNotReturned" : awaited === "taken" ? "NodeInOldCluster" : "NodeMustJoin";
+      const code =
+        awaited === "worker" ? "NodeNotReconnected" : awaited === "taken" ? "NodeInOldCluster" : "NodeMustRejoin";
       yield { code, ...node, parameters: { pods: podCounts.get(metadata.name) ?? 0 } };
       // The node's conditions were restored from the backup and are outdated.
       continue;
@@ -64,7 +65,7 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
       yield { code: "NodeShutDown", ...node, since, severity, parameters: { pods: podCounts.get(metadata.name) ?? 0 } };
     } else if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
-      const code = isReporting ? "NodeNotReady" : keepsPods(each) ? "NodeOffline" : "NodeSilent";
+      const code = isReporting ? "NodeNotReady" : keepsPods(each) ? "NodeOffline" : "NodeNotReporting";
       yield {
         code,
         ...node,

@@ -71,8 +71,10 @@ function nodesBehindNat(nodes: readonly Node[]): ReadonlyMap<string | undefined,
   const differs = (name: string | undefined, address: unknown) =>
     typeof address === "string" && address !== addresses.get(name) && !/^127\.|:/.test(address);
   const names = nodes.flatMap((node) =>
-    uncheckedServerPathsOf(node).flatMap(({ server, address, seenAs, reachedAt }) => [
-      ...(differs(node.metadata.name, seenAs) && reachedAt !== addressOf(node) ? [node.metadata.name] : []),
+    uncheckedServerPathsOf(node).flatMap(({ server, address, observedAddress, reachableAddress }) => [
+      ...(differs(node.metadata.name, observedAddress) && reachableAddress !== addressOf(node)
+        ? [node.metadata.name]
+        : []),
       ...(differs(server, address) ? [server] : []),
     ]),
   );

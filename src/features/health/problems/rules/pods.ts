@@ -191,7 +191,7 @@ function describeInitialization({ status }: Pod): string | undefined {
 function checkedByCommand(pod: Pod): string | undefined {
   const isWaiting = (status: ContainerStatus) => {
     const probe = specOf(pod, status)?.readinessProbe;
-    const isCommand = probe ? probe.exec : containerOptionsOf(pod, status.name)?.healthcheck?.ofImage;
+    const isCommand = probe ? probe.exec : containerOptionsOf(pod, status.name)?.healthcheck?.fromImage;
     return isCommand && status.state?.running && status.started !== false && !status.ready;
   };
   return pod.status?.containerStatuses?.find(isWaiting)?.name;

@@ -5,11 +5,11 @@ import type { KubeObject } from "#api/index.ts";
 /** See the schema below for field descriptions. */
 export interface HostClaim extends KubeObject {
   readonly spec: { readonly host: string; readonly namespace: string; readonly sharedWith?: readonly string[] };
-  readonly status?: { readonly unusedSince?: string };
+  readonly status?: { readonly unusedSinceTime?: string };
 }
 
 /** Marks claims that the cluster created and will delete. All other claims were created by administrators. */
-export const automaticClaimLabel = "kubun.dev/automatic";
+export const automaticClaimLabel = "kubun.dev/auto-created";
 
 export const { reference: hostClaims, definition: hostClaimDefinition } = defineOwnKind<HostClaim>({
   kind: "HostClaim",
@@ -22,7 +22,7 @@ export const { reference: hostClaims, definition: hostClaimDefinition } = define
     { name: "Host", type: "string", jsonPath: ".spec.host" },
     { name: "Owner", type: "string", jsonPath: ".spec.namespace" },
     { name: "Shared", type: "string", jsonPath: ".spec.sharedWith" },
-    { name: "Unused", type: "date", jsonPath: ".status.unusedSince" },
+    { name: "Unused", type: "date", jsonPath: ".status.unusedSinceTime" },
   ],
   spec: object(
     {
@@ -40,5 +40,5 @@ export const { reference: hostClaims, definition: hostClaimDefinition } = define
     },
     ["host", "namespace"],
   ),
-  status: object({ unusedSince: described("The time since which no object has used the host.") }),
+  status: object({ unusedSinceTime: described("The time since which no object has used the host.") }),
 });

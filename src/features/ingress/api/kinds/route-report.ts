@@ -21,15 +21,15 @@ export interface ReportedProblem {
   /** The annotation, host, class or Secret that the problem concerns. */
   readonly subject?: string | undefined;
   /** RFC 3339. */
-  readonly since?: string | undefined;
+  readonly startTime?: string | undefined;
 }
 
 export interface AnnotationVerdict {
   readonly name: string;
   /** If any annotation is `refused`, the object's routes return 503. */
-  readonly outcome: "honoured" | "ignored" | "refused";
+  readonly outcome: "honored" | "ignored" | "refused";
   /** Absent if the annotation is honored. */
-  readonly why?: string | undefined;
+  readonly message?: string | undefined;
 }
 
 export const { reference: routeReports, definition: routeReportDefinition } = defineOwnKind<RouteReport>({
@@ -47,12 +47,15 @@ export const { reference: routeReports, definition: routeReportDefinition } = de
       kind: text,
       name: text,
       problems: {
-        ...listOf(object({ reason: text, message: text, subject: text, since: text }, ["reason", "message"])),
+        ...listOf(object({ reason: text, message: text, subject: text, startTime: text }, ["reason", "message"])),
         description: "Problems that prevent requests from being served.",
       },
       annotations: {
         ...listOf(
-          object({ name: text, outcome: described("honoured, ignored or refused."), why: text }, ["name", "outcome"]),
+          object({ name: text, outcome: described("honored, ignored or refused."), message: text }, [
+            "name",
+            "outcome",
+          ]),
         ),
         description: "The outcome of each annotation that targets an HTTP proxy.",
       },

@@ -153,7 +153,7 @@ test("TLS hosts redirect, unless an annotation says otherwise", () => {
 
 test("only kubun's classes are served", () => {
   const get = (name: string) => ({
-    metadata: { name, annotations: { "kubun.dev/also-serves": "nginx, traefik" } },
+    metadata: { name, annotations: { "kubun.dev/class-aliases": "nginx, traefik" } },
     spec: { controller: name === "ours" ? "kubun.dev/ingress" : "nginx" },
   });
   expect(isServed(ingress("n/a", { ingressClassName: "ours" }), { get })).toBe(true);

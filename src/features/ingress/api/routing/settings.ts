@@ -50,10 +50,10 @@ export function readSettings({ metadata }: IngressClass): ProxySettings {
     given.own(name, values.text);
   }
   const settings = {
-    otherClasses: given.own("also-serves", values.listOf(values.objectName)) ?? [],
+    otherClasses: given.own("class-aliases", values.listOf(values.objectName)) ?? [],
     trustedProxies: given.own("trusted-proxies", values.networks) ?? [],
     proxyProtocolFrom: given.own("proxy-protocol-from", values.networks) ?? [],
-    yieldsTo: given.own("yields-to", values.listOf(values.objectKey)) ?? [],
+    yieldsTo: given.own("yield-ports-to", values.listOf(values.objectKey)) ?? [],
     gatewayPorts: given.own("gateway-ports", values.listOf(values.numberFrom(1, 65_535))) ?? [],
     hsts: given.own("hsts", values.hsts),
     compresses: given.own("compression", values.flag) ?? false,

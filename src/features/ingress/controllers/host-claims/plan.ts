@@ -35,11 +35,11 @@ export function planClaims({ owners, uses, claims, namespaceOf, nowMs }: ClaimFa
     return owner.claim === undefined && isLiving ? [claimOf(owner, namespace, names)] : [];
   });
   const automatic = claims.filter(isAutomatic);
-  const unusedSince = ({ spec, status }: HostClaim) =>
-    used.has(spec.host) ? undefined : (status?.unusedSince ?? formatTime(nowMs));
-  const leftMs = (claim: HostClaim): number => Date.parse(unusedSince(claim)!) + unusedMsMax - nowMs;
+  const unusedSinceTime = ({ spec, status }: HostClaim) =>
+    used.has(spec.host) ? undefined : (status?.unusedSinceTime ?? formatTime(nowMs));
+  const leftMs = (claim: HostClaim): number => Date.parse(unusedSinceTime(claim)!) + unusedMsMax - nowMs;
   const unused = automatic
-    .filter((claim) => unusedSince(claim) !== undefined)
+    .filter((claim) => unusedSinceTime(claim) !== undefined)
     .toSorted((a, b) => leftMs(b) - leftMs(a));
   const isReplaced = (claim: HostClaim): boolean => owners.ownerOf(claim.spec.host)?.claim !== claim;
   const remove = new Set([
@@ -49,10 +49,10 @@ export function planClaims({ owners, uses, claims, namespaceOf, nowMs }: ClaimFa
     ),
   ]);
   const update = automatic
-    .filter((claim) => !remove.has(claim) && claim.status?.unusedSince !== unusedSince(claim))
+    .filter((claim) => !remove.has(claim) && claim.status?.unusedSinceTime !== unusedSinceTime(claim))
     .map((claim): HostClaim => ({
       ...claim,
-      status: used.has(claim.spec.host) ? {} : { unusedSince: unusedSince(claim)! },
+      status: used.has(claim.spec.host) ? {} : { unusedSinceTime: unusedSinceTime(claim)! },
     }));
   const nextEndMs = unused.reduce(
     (least, claim) => (remove.has(claim) ? least : Math.min(least, leftMs(claim))),

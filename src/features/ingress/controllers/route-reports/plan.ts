@@ -38,7 +38,7 @@ export interface ReportFacts {
 export interface Subject {
   readonly object: KubeObject;
   readonly apiVersion: string;
-  /** The problems have no `since` yet. */
+  /** The problems have no `startTime` yet. */
   readonly spec: RouteReport["spec"];
 }
 
@@ -69,7 +69,7 @@ export function planReports(facts: ReportFacts): readonly Subject[] {
           subject: each.subject?.slice(0, textLengthMax) ?? "",
         })),
         annotations: annotations
-          .toSorted((a, b) => Number(a.outcome === "honoured") - Number(b.outcome === "honoured"))
+          .toSorted((a, b) => Number(a.outcome === "honored") - Number(b.outcome === "honored"))
           .slice(0, entriesMax),
       },
     }));
@@ -205,7 +205,7 @@ export function reportNameOf({ kind, name }: RouteReport["spec"]): string {
   return full.length <= 253 ? full : `${full.slice(0, 240).replace(/[-.]+$/, "")}-${fnv1a32(full).toString(16)}`;
 }
 
-/** Problems that were already in `before` keep their `since`. */
+/** Problems that were already in `before` keep their `startTime`. */
 export function reportOf(
   { object, apiVersion, spec }: Subject,
   before: RouteReport | undefined,
@@ -213,7 +213,7 @@ export function reportOf(
 ): RouteReport {
   const { namespace, name = "", uid = "" } = object.metadata;
   const sinceOf = ({ message }: ReportedProblem) =>
-    before?.spec.problems?.find((each) => each.message === message)?.since;
+    before?.spec.problems?.find((each) => each.message === message)?.startTime;
   return {
     ...before,
     metadata: {
@@ -222,7 +222,7 @@ export function reportOf(
       name: reportNameOf(spec),
       ownerReferences: [{ apiVersion, kind: spec.kind, name, uid }],
     },
-    spec: { ...spec, problems: (spec.problems ?? []).map((each) => ({ ...each, since: sinceOf(each) ?? now })) },
+    spec: { ...spec, problems: (spec.problems ?? []).map((each) => ({ ...each, startTime: sinceOf(each) ?? now })) },
   };
 }
 

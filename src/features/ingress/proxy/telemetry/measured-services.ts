@@ -4,7 +4,7 @@ import type { ServiceTraffic, ServiceTrafficSpec } from "#api/index.ts";
 import type { Backend, TrafficReporter } from "#node/proxy/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
-type NewPods = NonNullable<ServiceTrafficSpec["newPods"]>;
+type NewPods = NonNullable<ServiceTrafficSpec["canary"]>;
 
 export class MeasuredServices {
   readonly traffic: Informer<ServiceTraffic>;
@@ -28,9 +28,9 @@ export class MeasuredServices {
     this.#reporter.changeRunning(service, -1);
     if (endpoint === undefined) return;
     const errors = Number(status >= 500);
-    const newPods = this.traffic.get(service)?.spec.newPods;
-    const isNew = newPods !== undefined && this.#addressesOf(newPods).has(endpoint.address);
-    this.#reporter.count(service, { responses: 1, errors, ...(isNew && { newResponses: 1, newErrors: errors }) });
+    const canary = this.traffic.get(service)?.spec.canary;
+    const isNew = canary !== undefined && this.#addressesOf(canary).has(endpoint.address);
+    this.#reporter.count(service, { responses: 1, errors, ...(isNew && { canaryResponses: 1, canaryErrors: errors }) });
   }
 
   holdsRequests(service: string): boolean {
@@ -39,16 +39,16 @@ export class MeasuredServices {
 
   /** Picks the old or new version for this request and returns its endpoints. `draw` returns a number from 0 to 1. */
   ofOneVersion(service: string, endpoints: readonly Backend[], draw: () => number): readonly Backend[] {
-    const newPods = this.traffic.get(service)?.spec.newPods;
-    if (newPods?.percent === undefined) return endpoints;
-    const addresses = this.#addressesOf(newPods);
-    const wantsNew = 100 * draw() < newPods.percent;
+    const canary = this.traffic.get(service)?.spec.canary;
+    if (canary?.percent === undefined) return endpoints;
+    const addresses = this.#addressesOf(canary);
+    const wantsNew = 100 * draw() < canary.percent;
     const chosen = endpoints.filter(({ address }) => addresses.has(address) === wantsNew);
     return chosen.length > 0 ? chosen : endpoints;
   }
 
-  #addressesOf(newPods: NewPods): ReadonlySet<string> {
-    if (!this.#addresses.has(newPods)) this.#addresses.set(newPods, new Set(newPods.addresses));
-    return this.#addresses.get(newPods)!;
+  #addressesOf(canary: NewPods): ReadonlySet<string> {
+    if (!this.#addresses.has(canary)) this.#addresses.set(canary, new Set(canary.addresses));
+    return this.#addresses.get(canary)!;
   }
 }

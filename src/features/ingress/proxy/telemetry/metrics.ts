@@ -54,7 +54,7 @@ export class IngressMetrics {
       formatFamily(family("received_bytes_total", "counter", "Request body bytes received"), each("receivedBytes")),
       formatFamily(family("sent_bytes_total", "counter", "Response body bytes sent"), each("sentBytes")),
       formatFamily(family("connections", "gauge", "Open client connections"), one(connections)),
-      formatFamily(family("held_bytes", "gauge", "Memory held by client connections"), one(heldBytes)),
+      formatFamily(family("connection_memory_bytes", "gauge", "Memory held by client connections"), one(heldBytes)),
       formatFamily(
         family("shed_connections_total", "counter", "Connections closed because a limit was exceeded"),
         one(terminated),

@@ -59,7 +59,7 @@ export class RecentFailures {
       .filter(([, { sinceMs, atMs, graceMs = 0 }]) => atMs - sinceMs >= graceMs)
       .toSorted(([a], [b]) => (a < b ? -1 : 1))
       .map(([subject, { predicate, remedy }]) => ({
-        code: "RouteServiceFails",
+        code: "RouteDependencyUnavailable",
         detail: `${subject} ${predicate}`,
         remedy,
       }));

@@ -26,7 +26,7 @@ export interface ContainerOptions {
   /** Overrides the pod's restart policy `Always`: never restart the container, or restart it only after a failure. */
   readonly restart?: "no" | "on-failure";
   /** Maximum number of restarts with `on-failure`. */
-  readonly restartsMax?: number;
+  readonly maxRestarts?: number;
   readonly healthcheck?: HealthcheckOptions;
   /**
    * Pulls the image, but never creates the container. It waits with the reason `imageInspected` instead, and its message
@@ -43,7 +43,7 @@ export const imageInspected = "ImageInspected";
  */
 export interface HealthcheckOptions {
   /** Use the image's `HEALTHCHECK`, if any, instead of the readiness probe. */
-  readonly ofImage?: boolean;
+  readonly fromImage?: boolean;
   readonly startPeriodSeconds?: number;
   /** This field and the next two override the image's values. */
   readonly intervalSeconds?: number;
@@ -98,10 +98,10 @@ const tests: Readonly<Record<keyof ContainerOptions, Test>> = {
   devices: listOf(isText),
   fillFromImage: listOf(isText),
   restart: oneOf("no", "on-failure"),
-  restartsMax: isCount,
+  maxRestarts: isCount,
   inspectImage: oneOf(true, false),
   healthcheck: fieldsOf({
-    ofImage: oneOf(true, false),
+    fromImage: oneOf(true, false),
     startPeriodSeconds: isCount,
     intervalSeconds: isCount,
     timeoutSeconds: isCount,
@@ -141,5 +141,5 @@ export function staysDown(
   // Runtimes report "Unknown" for a container that was lost with its host.
   if (options?.restart === undefined || ["Unknown", "Fenced", shutdownReason].includes(ended.reason ?? ""))
     return false;
-  return options.restart === "no" || ended.exitCode === 0 || ended.restarts >= (options.restartsMax ?? Infinity);
+  return options.restart === "no" || ended.exitCode === 0 || ended.restarts >= (options.maxRestarts ?? Infinity);
 }

@@ -11,7 +11,7 @@ export const announcersOf = ({ metadata }: Service): readonly string[] =>
   metadata.annotations?.[announcersAnnotation]?.split(",") ?? [];
 
 /** In a multi-node cluster, each node lists its interfaces' networks in this annotation, separated by commas. */
-export const segmentsAnnotation = "kubun.dev/segments";
+export const segmentsAnnotation = "kubun.dev/network-segments";
 export const segmentsMax = 16;
 
 /** Returns the networks that the node's announcements reach, or undefined if it has not reported them. */

@@ -33,7 +33,7 @@ export class AnnotationReader {
     const text = this.#given[name]?.trim();
     if (text === undefined) return undefined;
     const value = type.parse(text);
-    if (value !== undefined) this.#verdicts.set(name, { name, outcome: "honoured" });
+    if (value !== undefined) this.#verdicts.set(name, { name, outcome: "honored" });
     else this.reject(name, `its value must be ${type.expected}, not ${JSON.stringify(text.slice(0, quotedLengthMax))}`);
     return value;
   }
@@ -69,13 +69,13 @@ export class AnnotationReader {
    * Records that the annotation cannot be applied. If it is a security annotation, the routes return 503. Any other
    * annotation only causes a warning.
    */
-  reject(name: string, why: string): void {
-    this.#verdicts.set(name, { name, outcome: this.#groupOf(name)?.protects ? "refused" : "ignored", why });
+  reject(name: string, message: string): void {
+    this.#verdicts.set(name, { name, outcome: this.#groupOf(name)?.protects ? "refused" : "ignored", message });
   }
 
   /** Records that the annotation has no effect, in a case where that is safe. */
-  ignore(name: string, why: string): void {
-    this.#verdicts.set(name, { name, outcome: "ignored", why });
+  ignore(name: string, message: string): void {
+    this.#verdicts.set(name, { name, outcome: "ignored", message });
   }
 
   /**
@@ -90,13 +90,17 @@ export class AnnotationReader {
   #verdictOfUnread(name: string, whyUnread: string): AnnotationVerdict {
     const group = this.#groupOf(name);
     const asksForNothing = nothing.has(this.#given[name]!.trim().toLowerCase());
-    if (group?.outcome === "ignored") return { name, outcome: "ignored", why: group.note };
-    if (group !== undefined && asksForNothing) return { name, outcome: "honoured" };
-    if (group?.outcome === "refused") return { name, outcome: "refused", why: group.note };
-    if (group !== undefined) return { name, outcome: group.protects ? "refused" : "ignored", why: whyUnread };
+    if (group?.outcome === "ignored") return { name, outcome: "ignored", message: group.note };
+    if (group !== undefined && asksForNothing) return { name, outcome: "honored" };
+    if (group?.outcome === "refused") return { name, outcome: "refused", message: group.note };
+    if (group !== undefined) return { name, outcome: group.protects ? "refused" : "ignored", message: whyUnread };
     return securityKeywords.test(name.slice(name.indexOf("/") + 1)) && !asksForNothing
-      ? { name, outcome: "refused", why: "kubun does not know it, and its name suggests that it protects the route" }
-      : { name, outcome: "ignored", why: "kubun does not know it" };
+      ? {
+          name,
+          outcome: "refused",
+          message: "kubun does not know it, and its name suggests that it protects the route",
+        }
+      : { name, outcome: "ignored", message: "kubun does not know it" };
   }
 
   #groupOf(name: string): AnnotationGroup | undefined {
@@ -106,7 +110,7 @@ export class AnnotationReader {
 }
 
 /** Returns the message for a warning, an Event or a problem. */
-export const verdictMessage = ({ name, outcome, why }: AnnotationVerdict): string =>
+export const verdictMessage = ({ name, outcome, message }: AnnotationVerdict): string =>
   outcome === "refused"
-    ? `the annotation ${name} cannot be enforced, so the routes return 503: ${why}`
-    : `the annotation ${name} has no effect: ${why}`;
+    ? `the annotation ${name} cannot be enforced, so the routes return 503: ${message}`
+    : `the annotation ${name} has no effect: ${message}`;

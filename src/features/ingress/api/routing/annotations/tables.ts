@@ -7,7 +7,7 @@ export interface AnnotationGroup {
   /** Names without the table's prefix. */
   readonly names: readonly string[];
   /** If any annotation is `refused`, the object's routes return 503. */
-  readonly outcome: "honoured" | "ignored" | "refused";
+  readonly outcome: "honored" | "ignored" | "refused";
   /**
    * For honored annotations, how kubun's behavior differs from the original proxy's. For other annotations, why they
    * are not honored.
@@ -27,8 +27,8 @@ export const traefikPrefix = "traefik.ingress.kubernetes.io/";
 const group =
   (outcome: AnnotationGroup["outcome"], more: Pick<AnnotationGroup, "protects"> = {}) =>
   (names: string, note = ""): AnnotationGroup => ({ names: names.split(/\s+/), outcome, note, ...more });
-const honoured = group("honoured");
-const protecting = group("honoured", { protects: true });
+const honored = group("honored");
+const protecting = group("honored", { protects: true });
 const ignored = group("ignored");
 const refused = group("refused");
 
@@ -38,47 +38,47 @@ const nginx: readonly AnnotationGroup[] = [
     "auth-type auth-secret auth-secret-type",
     "`digest` and DES password hashes are rejected. The Secret must be in the same namespace as the Ingress.",
   ),
-  honoured("auth-realm"),
+  honored("auth-realm"),
   protecting(
     "auth-url auth-method auth-signin auth-response-headers auth-proxy-set-headers",
     "An unreachable auth service causes 503, not 500. Loopback, link-local and pod addresses are not allowed.",
   ),
-  honoured("auth-signin-redirect-param auth-request-redirect auth-always-set-cookie"),
+  honored("auth-signin-redirect-param auth-request-redirect auth-always-set-cookie"),
   protecting(
     "auth-tls-secret auth-tls-verify-client auth-tls-match-cn",
     "Plain HTTP requests are always redirected. The Secret must be in the same namespace as the Ingress.",
   ),
-  honoured("auth-tls-error-page auth-tls-pass-certificate-to-upstream"),
+  honored("auth-tls-error-page auth-tls-pass-certificate-to-upstream"),
   protecting(
     "limit-rps limit-rpm limit-connections limit-burst-multiplier",
     "Limits are per node. IPv6 clients are grouped by /64 prefix.",
   ),
-  honoured("limit-allowlist limit-whitelist"),
+  honored("limit-allowlist limit-whitelist"),
   protecting("proxy-body-size", "By default, body size is unlimited. ingress-nginx defaults to 1 MiB."),
   protecting("ssl-redirect force-ssl-redirect", "The redirect preserves a trailing slash."),
   protecting(
     "rewrite-target use-regex",
     "Expressions use RE2 syntax, without lookaround or backreferences. A rewritten path that contains `..` is rejected.",
   ),
-  honoured("x-forwarded-prefix upstream-vhost app-root from-to-www-redirect server-alias"),
+  honored("x-forwarded-prefix upstream-vhost app-root from-to-www-redirect server-alias"),
   protecting("permanent-redirect temporal-redirect"),
-  honoured("permanent-redirect-code temporal-redirect-code"),
+  honored("permanent-redirect-code temporal-redirect-code"),
   protecting(
     "enable-cors cors-allow-origin cors-allow-credentials",
     "Responses that depend on the origin include `Vary: Origin`.",
   ),
-  honoured("cors-allow-methods cors-allow-headers cors-expose-headers cors-max-age"),
-  honoured(
+  honored("cors-allow-methods cors-allow-headers cors-expose-headers cors-max-age"),
+  honored(
     `affinity affinity-mode session-cookie-name session-cookie-path session-cookie-domain session-cookie-max-age
     session-cookie-expires session-cookie-samesite session-cookie-secure`,
     "A client stays on its pod while the pod is ready, as in `persistent` mode. Existing ingress-nginx cookies are replaced.",
   ),
-  honoured("upstream-hash-by", "A key maps to a different pod than it did with ingress-nginx."),
-  honoured(
+  honored("upstream-hash-by", "A key maps to a different pod than it did with ingress-nginx."),
+  honored(
     "proxy-connect-timeout proxy-read-timeout proxy-send-timeout",
     "By default, a pod has five minutes to start its response, and there is no idle timeout after that.",
   ),
-  honoured(
+  honored(
     "proxy-redirect-from proxy-redirect-to proxy-cookie-domain proxy-cookie-path",
     "Regular expressions are not supported.",
   ),
@@ -88,7 +88,7 @@ const nginx: readonly AnnotationGroup[] = [
     "proxy-ssl-secret proxy-ssl-verify proxy-ssl-name",
     "The Secret must be in the same namespace as the Ingress. The default name is `SERVICE.NAMESPACE.svc`.",
   ),
-  honoured("proxy-ssl-server-name"),
+  honored("proxy-ssl-server-name"),
   protecting(
     "ssl-passthrough",
     "Allow lists and limits apply per connection. It cannot be combined with authentication.",
@@ -153,12 +153,12 @@ const nginx: readonly AnnotationGroup[] = [
   ),
 ];
 
-const forAllRoutes = [honoured("hsts compression")];
+const forAllRoutes = [honored("hsts compression")];
 
 /** Annotations on Ingresses and Gateway routes. */
 export const routeAnnotations: AnnotationTables = {
   [nginxPrefix]: nginx,
-  [ownPrefix]: [protecting("max-body-size ssl-redirect rewrite-prefix"), honoured("timeout"), ...forAllRoutes],
+  [ownPrefix]: [protecting("max-body-size ssl-redirect rewrite-prefix"), honored("timeout"), ...forAllRoutes],
   [traefikPrefix]: [
     protecting("router.entrypoints router.tls service.serversscheme"),
     refused(
@@ -172,8 +172,8 @@ export const routeAnnotations: AnnotationTables = {
 /** Annotations on the IngressClass `kubun`. */
 export const classAnnotations: AnnotationTables = {
   [ownPrefix]: [
-    protecting("also-serves trusted-proxies proxy-protocol-from yields-to gateway-ports hsts compression"),
-    honoured("acme-email acme-server acme-thumbprint acme-tls-challenge"),
+    protecting("class-aliases trusted-proxies proxy-protocol-from yield-ports-to gateway-ports hsts compression"),
+    honored("acme-email acme-server acme-thumbprint acme-tls-challenge"),
   ],
 };
 
