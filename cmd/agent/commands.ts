@@ -9,7 +9,13 @@ import { planScale } from "#features/autoscaler/cli/index.ts";
 import { backupCommands, volumeBackupCommands } from "#features/backup/cli/index.ts";
 import { composeCommands } from "#features/compose/cli/index.ts";
 import { deployCommands } from "#features/deploy/cli/index.ts";
-import { findStartFailure, healthCommands, isMachineFit, readStatusLine } from "#features/health/cli/index.ts";
+import {
+  findStartFailure,
+  healthCommands,
+  isMachineFit,
+  readStatusLine,
+  statusCommands,
+} from "#features/health/cli/index.ts";
 import { ingressCertsCommands } from "#features/ingress/cli/index.ts";
 import { localCommands } from "#features/local/cli/index.ts";
 import { registryImageCommands } from "#features/registry/cli/index.ts";
@@ -19,8 +25,11 @@ import { loadControlPlane, loadProblemCatalog, loadSimulation, node } from "./co
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */
 export function createProgram(io: Io, words?: readonly string[]): Promise<AgentCommand> {
-  const description = "Kubernetes in one binary: a node, its control plane, and a small kubectl.";
+  const description =
+    "Kubernetes in one binary: a node, its control plane, and a small kubectl.\n" +
+    "Commands and flags are stable unless they are marked experimental.";
   const groups = [
+    { heading: "Everyday commands:", commands: everydayCommands },
     { heading: "This node:", commands: nodeCommands },
     { heading: "The cluster:", commands: clusterCommands },
     { heading: "Objects:", commands: objectCommands },
@@ -34,16 +43,26 @@ export function createProgram(io: Io, words?: readonly string[]): Promise<AgentC
 const explainStartFailure = async (pod: Pod) => findStartFailure(await loadProblemCatalog(), pod);
 const readStatus = async (io: Io, dataDir: string) => readStatusLine(io, await loadProblemCatalog(), dataDir);
 
-const nodeCommands: readonly CommandEntry[] = [
+const everydayCommands: readonly CommandEntry[] = [
   { name: "up", load: async () => (await import("#cli/commands/node/up.ts")).upCommand(node) },
   { name: "join", load: async () => (await import("#cli/commands/node/join.ts")).joinCommand(node) },
+  ...composeCommands,
+  ...deployCommands(loadProblemCatalog),
+  ...statusCommands(loadProblemCatalog),
+  { name: "apply", load: async () => (await import("#cli/commands/objects/apply.ts")).applyCommand },
+  { name: "get", load: async () => (await import("#cli/commands/objects/get.ts")).getCommand },
+  { name: "logs", load: async () => (await import("#cli/commands/inspection/logs.ts")).logsCommand },
+  { name: "exec", load: async () => (await import("#cli/commands/inspection/exec.ts")).execCommand },
+  { name: "dashboard", load: async () => (await import("#cli/commands/inspection/dashboard.ts")).dashboardCommand },
+];
+
+const nodeCommands: readonly CommandEntry[] = [
   {
     name: "install",
     load: async () => (await import("#cli/commands/node/install.ts")).installCommand(node, isMachineFit),
   },
   ...localCommands,
   { name: "leave", load: async () => (await import("#cli/commands/node/leave.ts")).leaveCommand(node) },
-  ...healthCommands(loadProblemCatalog),
   { name: "kubeconfig", load: async () => (await import("#cli/commands/node/kubeconfig.ts")).kubeconfigCommand },
   defineCommand("image", "manage the embedded runtime's images").subcommands([
     { name: "list", load: async () => (await import("#cli/commands/node/image/list.ts")).imageListCommand },
@@ -90,13 +109,9 @@ const clusterCommands: readonly CommandEntry[] = [
 ];
 
 const objectCommands: readonly CommandEntry[] = [
-  ...deployCommands(loadProblemCatalog),
-  ...composeCommands,
-  { name: "apply", load: async () => (await import("#cli/commands/objects/apply.ts")).applyCommand },
   { name: "create", load: async () => (await import("#cli/commands/objects/create/index.ts")).createCommand },
   { name: "run", load: async () => (await import("#cli/commands/objects/run.ts")).runCommand(explainStartFailure) },
   { name: "expose", load: async () => (await import("#cli/commands/objects/expose.ts")).exposeCommand },
-  { name: "get", load: async () => (await import("#cli/commands/objects/get.ts")).getCommand },
   { name: "describe", load: async () => (await import("#cli/commands/objects/describe.ts")).describeCommand },
   { name: "delete", load: async () => (await import("#cli/commands/objects/delete.ts")).deleteCommand },
   { name: "scale", load: async () => (await import("#cli/commands/objects/scale.ts")).scaleCommand },
@@ -118,8 +133,7 @@ const changeCommands: readonly CommandEntry[] = [
 ];
 
 const inspectionCommands: readonly CommandEntry[] = [
-  { name: "logs", load: async () => (await import("#cli/commands/inspection/logs.ts")).logsCommand },
-  { name: "exec", load: async () => (await import("#cli/commands/inspection/exec.ts")).execCommand },
+  ...healthCommands(loadProblemCatalog),
   { name: "attach", load: async () => (await import("#cli/commands/inspection/attach.ts")).attachCommand },
   { name: "events", load: async () => (await import("#cli/commands/inspection/events.ts")).eventsCommand },
   { name: "top", load: async () => (await import("#cli/commands/inspection/top.ts")).topCommand },
@@ -140,12 +154,12 @@ const inspectionCommands: readonly CommandEntry[] = [
   { name: "auth", load: async () => (await import("#cli/commands/inspection/auth/index.ts")).authCommand },
   { name: "history", load: async () => (await import("#cli/commands/inspection/history/index.ts")).historyCommand },
   { name: "plan", load: async () => (await import("#cli/commands/inspection/plan.ts")).planCommand(planScale) },
-  { name: "dashboard", load: async () => (await import("#cli/commands/inspection/dashboard.ts")).dashboardCommand },
 ];
 
 const otherCommands: readonly CommandEntry[] = [
   { name: "hello", load: async () => (await import("#cli/commands/other/hello.ts")).helloCommand },
   defineCommand("bench", "run benchmarks on this machine")
+    .experimental()
     .needsLinux()
     .subcommands([
       { name: "store", load: async () => (await import("#cli/commands/other/bench/store.ts")).benchStoreCommand },
@@ -169,10 +183,13 @@ const otherCommands: readonly CommandEntry[] = [
           (await import("#cli/commands/other/bench/reconcile.ts")).benchReconcileCommand(await loadControlPlane()),
       },
     ]),
-  defineCommand("sim", "simulate the store under faults").subcommands([
-    { name: "run", load: async () => (await import("#cli/commands/other/sim/run.ts")).simRunCommand(loadSimulation) },
-  ]),
-  defineCommand("chaos", "inject faults into real clusters, and check them")
+  defineCommand("sim", "simulate the store under faults")
+    .experimental()
+    .subcommands([
+      { name: "run", load: async () => (await import("#cli/commands/other/sim/run.ts")).simRunCommand(loadSimulation) },
+    ]),
+  defineCommand("chaos", "inject faults into real clusters")
+    .experimental()
     .needsLinux()
     .subcommands([
       {

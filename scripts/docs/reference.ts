@@ -2,6 +2,7 @@
 import type { Command, Option } from "commander";
 import type { ProblemDefinition } from "#api/problems/index.ts";
 import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
+import { markExperimental } from "#cli/program/help.ts";
 import { flagGroupTitles } from "#cli/program/node-flags.ts";
 import { processIo } from "#cli/system/process-io.ts";
 import { ownDefinitions } from "#cmd/agent/api-server.ts";
@@ -65,8 +66,8 @@ function placeholderOf(argument: Command["registeredArguments"][number]): string
 }
 
 function describeNodeFlags(): string {
-  const describe = ({ flag, description, default: value }: NodeFlag) =>
-    `- ${code(flag)}: ${escape(description)}${typeof value === "string" ? ` (default: ${code(value)})` : ""}`;
+  const describe = ({ flag, description, default: value, isExperimental }: NodeFlag) =>
+    `- ${code(flag)}: ${escape(isExperimental ? markExperimental(description) : description)}${typeof value === "string" ? ` (default: ${code(value)})` : ""}`;
   const groups = Object.entries(flagGroups).map(([name, group]) => {
     const title = flagGroupTitles[name as keyof typeof flagGroups];
     return `## ${title}\n\n${Object.values<NodeFlag>(group).map(describe).join("\n")}`;

@@ -5,9 +5,13 @@ import { UsageError } from "../errors.ts";
 export class AgentCommand extends Command {
   /** On the root command, the exit code that the invoked action returned. */
   exitCode = 0;
+  /** Subcommands inherit this. */
+  isExperimental = false;
 
   override createCommand(name?: string): AgentCommand {
-    return new AgentCommand(name);
+    const command = new AgentCommand(name);
+    command.isExperimental = this.isExperimental;
+    return command;
   }
 
   override parseOptions(argv: string[]): { operands: string[]; unknown: string[] } {

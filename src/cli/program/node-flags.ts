@@ -3,6 +3,7 @@ import { Option } from "commander";
 import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import type { NodeSettings } from "#app/index.ts";
 import { oneOf } from "./command.ts";
+import { markExperimental } from "./help.ts";
 import { defineFlags } from "./syntax.ts";
 
 type FlagGroup = keyof typeof flagGroups;
@@ -22,6 +23,7 @@ export const flagGroupTitles: Readonly<Record<FlagGroup, string>> = {
 const configFlag: NodeFlag = {
   flag: "--config <file>",
   description: "YAML file with these settings in camel case; flags take precedence",
+  isCommon: true,
 };
 
 const flagsOf = (group: FlagGroup): readonly NodeFlag[] => [
@@ -36,10 +38,13 @@ const flagsOf = (group: FlagGroup): readonly NodeFlag[] => [
  */
 export function nodeFlags(groups: readonly FlagGroup[], isShown = (row: NodeFlag) => !row.isRare) {
   return defineFlags().configure((command) => {
+    const add = (row: NodeFlag) => command.addOption(optionOf(row).hideHelp(!isShown(row)));
+    command.optionsGroup("Common node flags (more in docs/reference/configuration.md):");
+    for (const row of groups.flatMap(flagsOf)) if (row.isCommon) add(row);
     for (const group of groups) {
       const hint = flagsOf(group).every(isShown) ? "" : " (more in docs/reference/configuration.md)";
       command.optionsGroup(`${flagGroupTitles[group]}${hint}:`);
-      for (const row of flagsOf(group)) command.addOption(optionOf(row).hideHelp(!isShown(row)));
+      for (const row of flagsOf(group)) if (!row.isCommon) add(row);
     }
     command.optionsGroup("Options:");
   });
@@ -52,8 +57,9 @@ export function nodeSettingsOf(options: object): NodeSettings {
   return Object.fromEntries(Object.entries(options).filter(([name]) => names.has(name)));
 }
 
-function optionOf({ flag, description, default: value, choices, readList }: NodeFlag): Option {
-  const option = new Option(flag, typeof value === "string" ? `${description} (default: ${value})` : description);
+function optionOf({ flag, description, default: value, choices, readList, isExperimental }: NodeFlag): Option {
+  const help = isExperimental ? markExperimental(description) : description;
+  const option = new Option(flag, typeof value === "string" ? `${help} (default: ${value})` : help);
   if (choices) return option.argParser(oneOf(flag, choices));
   if (readList) return option.argParser((text, before: readonly string[]) => [...before, text]).default([]);
   return option;

@@ -32,12 +32,14 @@ const replaceAfterMsMin = 5_000;
 const node = {
   dataDirectory: {
     flag: "--data-dir <dir>",
+    isCommon: true,
     description: "directory for all of the node's data (default: as installed, or else /var/lib/kubun as root)",
     default: standardDataDirectory,
     read: (text) => resolve(text),
   },
   nodeName: {
     flag: "--node-name <name>",
+    isCommon: true,
     description: "name of the node (default: the hostname)",
     // A hostname may contain characters that are invalid in a DNS name.
     default: () => hostname().replaceAll(/[^\w.-]|_/g, "-"),
@@ -45,6 +47,7 @@ const node = {
   },
   disabled: {
     flag: "--disable <features>",
+    isCommon: true,
     description:
       "comma-separated features to disable: kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress, volume-snapshots, etcd, upgrade, web (dashboard and documentation)",
     readList: (texts, flag) => new Set(texts.map((text) => read.choice(...features).read(text, flag))),
@@ -98,7 +101,12 @@ const node = {
     default: "warn",
     ...read.choice("debug", "info", "warn", "error"),
   },
-  labels: { flag: "--label <key=value>", description: "label to add to the node; repeatable", readList: read.labels },
+  labels: {
+    flag: "--label <key=value>",
+    isCommon: true,
+    description: "label to add to the node; repeatable",
+    readList: read.labels,
+  },
   taints: {
     flag: "--taint <key=value:effect>",
     description: "taint to add when the node first registers; repeatable",
@@ -156,6 +164,7 @@ const node = {
   },
   runtime: {
     flag: "--runtime <name>",
+    isCommon: true,
     description: "container runtime: embedded, cri, docker or simulated",
     default: "embedded",
     ...read.choice("embedded", "cri", "docker", "simulated"),
@@ -178,6 +187,7 @@ const node = {
   },
   kubeconfigPath: {
     flag: "--write-kubeconfig <file>",
+    isCommon: true,
     description: "write the kubeconfig to this file in addition to <data-dir>/admin.kubeconfig",
     default: (textOf) => dataPaths(textOf("--data-dir")).kubeconfig,
     read: (text) => resolve(text),
@@ -192,16 +202,19 @@ const node = {
 const addresses = {
   bind: {
     flag: "--bind <address>",
+    isCommon: true,
     description: "address to listen on (default: all)",
     read: read.ip,
   },
   advertise: {
     flag: "--advertise <address>",
+    isCommon: true,
     description: "address at which other nodes reach this node; up to one per IP family, comma-separated",
     readList: read.ipOfEachFamily,
   },
   externalAddresses: {
     flag: "--node-external-ip <address>",
+    isCommon: true,
     description: "public address of a node behind NAT; up to one per IP family, comma-separated",
     readList: read.externalIps,
   },
@@ -213,11 +226,13 @@ const addresses = {
   },
   tlsNames: {
     flag: "--tls-san <name>",
+    isCommon: true,
     description: "additional name or address for the API server certificate; repeatable",
     readList: read.certificateNames,
   },
   podNetwork: {
     flag: "--pod-network <mode>",
+    isCommon: true,
     description: 'how pod traffic is carried between nodes; "cni" leaves the whole pod network to a CNI plugin',
     default: "auto",
     ...read.choice("auto", "routes", "vxlan", "wireguard", "cni"),
@@ -382,6 +397,7 @@ const store = {
 const joining = {
   token: {
     flag: "--token <token>",
+    isCommon: true,
     description: 'join token from "agent token create"; briefly visible to other users (default: $KUBUN_TOKEN)',
     read: read.text,
   },
@@ -392,12 +408,14 @@ const joining = {
   },
   role: {
     flag: "--role <role>",
+    isCommon: true,
     description: "role of the node: auto, voter or worker",
     default: "auto",
     ...read.choice("auto", "voter", "worker"),
   },
   isRemote: {
     flag: "--remote",
+    isExperimental: true,
     description: "minimize traffic, for a worker on a slow or metered link",
     default: "false",
     read: read.boolean,

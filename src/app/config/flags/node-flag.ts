@@ -3,6 +3,10 @@ export interface NodeFlag {
   /** A flag without a `<value>` is a switch, whose text is `true` when it is given. */
   readonly flag: `--${string}`;
   readonly description: string;
+  /** Lists the flag at the top of `--help`. Keep these to about a dozen. */
+  readonly isCommon?: true;
+  /** The flag may change or disappear in any release. */
+  readonly isExperimental?: true;
   /** Hides the flag from `--help`. */
   readonly isRare?: true;
   /**

@@ -4,8 +4,11 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { NodeConfig } from "#app/index.ts";
 import type { CommandEntry, Io } from "#cli/index.ts";
 
-export const healthCommands = (loadCatalog: () => Promise<ProblemCatalog>): readonly CommandEntry[] => [
+export const statusCommands = (loadCatalog: () => Promise<ProblemCatalog>): readonly CommandEntry[] => [
   { name: "status", load: async () => (await import("./status.ts")).statusCommand(await loadCatalog()) },
+];
+
+export const healthCommands = (loadCatalog: () => Promise<ProblemCatalog>): readonly CommandEntry[] => [
   { name: "check", load: async () => (await import("./check.ts")).checkCommand(await loadCatalog()) },
   { name: "support", load: async () => (await import("./support.ts")).supportCommand(await loadCatalog()) },
 ];
