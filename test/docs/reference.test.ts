@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { listPublicNames, publicNamesPath } from "#scripts/docs/public-names.ts";
 import { generateReference, writer } from "#scripts/docs/reference.ts";
 import { readSection } from "#scripts/recording/sections.ts";
 
@@ -17,4 +18,8 @@ test.each([
   ["ingress-nginx", "`server-alias`"],
 ])("the %s page has %s", (name, text) => {
   expect(sections.get(`docs/reference/${name}.md`)).toContain(text);
+});
+
+test('the list of public names is up to date; "npm run docs" regenerates it', async () => {
+  expect(await listPublicNames()).toEqual(readFileSync(publicNamesPath, "utf8").trimEnd().split("\n"));
 });

@@ -50,6 +50,8 @@ const settings = {
   } satisfies Setting<number>,
 };
 
+export const rolloutAnnotations: readonly string[] = Object.keys(settings).map((name) => `kubun.dev/${name}`);
+
 type SettingName = keyof typeof settings;
 type Annotated = { readonly metadata: { readonly annotations?: Readonly<Record<string, string>> } };
 

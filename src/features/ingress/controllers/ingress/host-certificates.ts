@@ -70,22 +70,21 @@ export interface AcmeSettings {
 }
 
 export const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
-const prefix = "kubun.dev/";
 export const annotations = {
   /** Setting this annotation on the IngressClass `kubun` enables ACME. */
-  email: `${prefix}acme-email`,
-  server: `${prefix}acme-server`,
+  email: "kubun.dev/acme-email",
+  server: "kubun.dev/acme-server",
   thumbprint: thumbprintAnnotation,
   challenge: challengeAnnotation,
   /** Marks the Secrets that this controller manages. */
-  issuer: `${prefix}issuer`,
-  hosts: `${prefix}hosts`,
-  notAfter: `${prefix}not-after`,
-  renewAt: `${prefix}renew-at`,
+  issuer: "kubun.dev/issuer",
+  hosts: "kubun.dev/hosts",
+  notAfter: "kubun.dev/not-after",
+  renewAt: "kubun.dev/renew-at",
   /** The ID of the last credential rotation that has handled this Secret. */
-  rotation: `${prefix}credential-rotation`,
+  rotation: "kubun.dev/credential-rotation",
   /** The certificate with the stolen key, until it is revoked. */
-  replacedCertificate: `${prefix}replaced-certificate`,
+  replacedCertificate: "kubun.dev/replaced-certificate",
 } as const;
 
 export type Issuer = "cluster" | "acme";

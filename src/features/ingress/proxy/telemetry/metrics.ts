@@ -46,25 +46,27 @@ export class IngressMetrics {
       [...byStatus].map(([status, value]) => ({ labels: `${labels},code="${status}"`, value })),
     );
     return [
-      formatFamily(family("requests_total", "counter", "Requests by response code"), requests),
+      formatFamily(family("kubun_ingress_requests_total", "counter", "Requests by response code"), requests),
       formatHistograms(
-        family("request_duration_seconds", "histogram", "Time until the end of the response"),
+        family("kubun_ingress_request_duration_seconds", "histogram", "Time until the end of the response"),
         all.map(({ labels, durations }) => ({ labels, histogram: durations })),
       ),
-      formatFamily(family("received_bytes_total", "counter", "Request body bytes received"), each("receivedBytes")),
-      formatFamily(family("sent_bytes_total", "counter", "Response body bytes sent"), each("sentBytes")),
-      formatFamily(family("connections", "gauge", "Open client connections"), one(connections)),
-      formatFamily(family("connection_memory_bytes", "gauge", "Memory held by client connections"), one(heldBytes)),
       formatFamily(
-        family("shed_connections_total", "counter", "Connections closed because a limit was exceeded"),
+        family("kubun_ingress_received_bytes_total", "counter", "Request body bytes received"),
+        each("receivedBytes"),
+      ),
+      formatFamily(family("kubun_ingress_sent_bytes_total", "counter", "Response body bytes sent"), each("sentBytes")),
+      formatFamily(family("kubun_ingress_connections", "gauge", "Open client connections"), one(connections)),
+      formatFamily(
+        family("kubun_ingress_connection_memory_bytes", "gauge", "Memory held by client connections"),
+        one(heldBytes),
+      ),
+      formatFamily(
+        family("kubun_ingress_shed_connections_total", "counter", "Connections closed because a limit was exceeded"),
         one(terminated),
       ),
     ].join("");
   }
 }
 
-const family = (name: string, type: Family["type"], help: string): Family => ({
-  name: `kubun_ingress_${name}`,
-  type,
-  help,
-});
+const family = (name: string, type: Family["type"], help: string): Family => ({ name, type, help });
