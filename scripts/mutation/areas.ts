@@ -22,7 +22,7 @@ const areas = {
   "backup retention and restore": [
     "features/backup/controllers/{schedule,restore}/*",
     "features/backup/controllers/backup/{controller,maintenance}.ts",
-    "features/backup/node/host-path-restores.ts",
+    "features/backup/node/{host-path-restores,volume-captures}.ts",
     "app/maintenance/restore.ts",
   ],
   membership: [

@@ -23,8 +23,8 @@ export interface KubeletBase {
 
 export const podsDirectoryOf = (directory: string): string => `${directory}/pods`;
 
-/** Returns the directory of the read-only mounts through which backups read volumes that are not in use. */
-export const backupViewsDirectoryOf = (directory: string): string => `${directory}/backup-views`;
+/** Returns the directory for short-lived mounts. The kubelet unmounts everything in it when it starts. */
+export const temporaryMountsDirectoryOf = (directory: string): string => `${directory}/temporary-mounts`;
 
 /** Returns a function that maps a pod UID to its directory. */
 export const podDirectoriesOf = (directory: string) => (uid: string) => `${podsDirectoryOf(directory)}/${uid}`;

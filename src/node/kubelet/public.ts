@@ -1,4 +1,5 @@
 /** What a feature needs to extend the kubelet. Unlike `index.ts`, it does not load the kubelet. */
+export { temporaryMountsDirectoryOf } from "./base.ts";
 export type { KubeletEvents } from "./events.ts";
 export type { KubeletExtension, KubeletParts, RequireAccess } from "./extension.ts";
 export type { KubeletHost } from "./host.ts";
@@ -8,4 +9,4 @@ export { findRunning } from "./server/find-container.ts";
 export type { PeerEnv } from "./server/local-volume-routes.ts";
 export { RequestError } from "./server/request-error.ts";
 export { holdsNoData, innerStageName } from "./storage/host-path-layout.ts";
-export { type BackupOrigin, LocalVolumes } from "./storage/local-volumes.ts";
+export type { LocalVolumes } from "./storage/local-volumes.ts";

@@ -242,11 +242,11 @@ describe.skipIf(cannotRun(skipReason))("backups to a folder", () => {
     disk = join(outside, "second-disk");
     const isReadInPlace = async () => {
       await agent("backup", "create", "--to", disk);
-      return (await restic("m1", "snapshots", "--json", "--tag", `claim=${claim}`)).includes("/backup-views/");
+      return (await restic("m1", "snapshots", "--json", "--tag", `claim=${claim}`)).includes("/temporary-mounts/");
     };
     await eventually("a backup in place", isReadInPlace, waitMs);
     expect(readFileSync(`/proc/${cluster.agent!.pid}/mountinfo`, "utf8")).not.toContain(
-      `${cluster.dataDirectory}/kubelet/backup-views`,
+      `${cluster.dataDirectory}/kubelet/temporary-mounts`,
     );
     await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/rested");
     expect(ordersIn(pathOf(await volume("default/rested")))).toBe(ordersIn(pathOf(await volume(claim))));

@@ -4,6 +4,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";
 import type { KubeletParts } from "#node/kubelet/extension.ts";
 import { type FileSystemMount, UnresponsiveError } from "#node/kubelet/storage/storage-host.ts";
+import { VolumeCaptures } from "#features/backup/node/volume-captures.ts";
 import { Hono } from "hono";
 import { nodeName, startKubelet } from "./harness.ts";
 import { isReady, statusOf, waitingReason } from "./pods.ts";
@@ -69,7 +70,7 @@ test.each([
   await s.untilProblem();
   expect(s.codes()).toEqual(["FileSystemMissing"]);
   expect(prepare).not.toHaveBeenCalled();
-  await expect(s.parts().localVolumes.view([{ folder: "db", path }], signal)).rejects.toThrow("belongs on");
+  await expect(new VolumeCaptures(s.parts()).view([{ folder: "db", path }], signal)).rejects.toThrow("belongs on");
 
   s.disk.mount = before;
   await s.untilRestarted();
@@ -105,7 +106,7 @@ test("local volumes are neither moved nor cloned while their separate disk is mi
   await expect(localVolumes.copy("localSnapshots", "c", copy)).rejects.toThrow("belongs on");
   // This API server has no inventories, so the restored directory must not be listed.
   s.t.host.storage.endFill = async () => {};
-  await localVolumes.fill("a", { sizeBytes: 0, capacityBytes: 0, write: async () => {} }, signal);
+  await localVolumes.fill("a", { inner: "volume", sizeBytes: 0, capacityBytes: 0, write: async () => {} }, signal);
   await localVolumes.check("a");
 });
 
@@ -132,7 +133,9 @@ test("a backup notices a replaced directory, and a restart is enough if the orig
   await using s = await start();
   s.disk.inode = "2";
   s.t.host.storage.findMountSource = async () => ({ isDeleted: true, candidates: [] });
-  await expect(s.parts().localVolumes.stage([{ folder: "db", path }], [], signal)).rejects.toThrow("was replaced");
+  await expect(new VolumeCaptures(s.parts()).stage([{ folder: "db", path }], [], signal)).rejects.toThrow(
+    "was replaced",
+  );
   expect(s.codes()).toEqual(["VolumeReplaced"]);
   s.disk.isDirectory = false;
   await s.crash();

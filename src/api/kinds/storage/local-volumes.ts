@@ -201,6 +201,3 @@ export function mustRestartFor({ spec, status }: Pod, nodeName: string): boolean
   const hasSandbox = isConditionTrue(status?.conditions, "PodReadyToStartContainers") || status?.phase === "Running";
   return spec.nodeName !== nodeName || hasSandbox;
 }
-
-/** The name of the directory that holds the files of a volume while they are saved or restored. */
-export const capturedVolumeName = "volume";

@@ -30,7 +30,7 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
   [/^backups\/(\.upload|kubun-.+\.db\.\w+\.tmp)$/, "state"],
   [/^kubelet\/(volumes\/(pvc-.+|\..+\.label)|snapshots\/snapshot-.+)$/, "data"],
   [/^kubelet\/(volumes|snapshots)\/\..+\.(partial|records|records\.open|removed|label\.tmp)$/, "state"],
-  [/^kubelet\/(pods|logs|backup-views|host-paths|resource-claims|device-allocations)$/, "state"],
+  [/^kubelet\/(pods|logs|temporary-mounts|host-paths|resource-claims|device-allocations)$/, "state"],
   [/^kubelet\/(plugins_registry|device-plugins|pod-resources|pods-api|plugins\/(kubernetes\.io|kubun\.dev))$/, "state"],
   [
     /^kubelet\/(allocatable-enforced|device-plugin-resources|interrupted-containers|(private-images|file-systems|stale-copies)\.json)(\.\w+)?$/,

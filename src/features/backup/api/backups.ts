@@ -1,5 +1,5 @@
 /** Backup types and pure helpers shared by controllers, kubelets, the CLI and the dashboard (decision 0099). */
-import { capturedVolumeName, type HostPathTarget, localAnnotations, parseTime } from "#api/index.ts";
+import { type HostPathTarget, localAnnotations, parseTime } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Repository, RepositoryAccess, Snapshot } from "../restic/index.ts";
 import type { Backup, RepositoryName, SavedVolume, SnapshotCopy } from "./kinds/backup.ts";
@@ -26,7 +26,7 @@ export const savedPathAnnotation = "kubun.dev/saved-path";
 
 /** Names of the files and directories inside restic snapshots. */
 export const snapshotContents = {
-  volume: capturedVolumeName,
+  volume: "volume",
   state: "state",
   objects: "objects.jsonl",
   images: "images.tar",

@@ -5,6 +5,7 @@ import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts"
 import { HostedRepositories } from "./hosted-repositories.ts";
 import { backupRoutes } from "./routes.ts";
 import { VolumeBackups } from "./volume-backups.ts";
+import { VolumeCaptures } from "./volume-captures.ts";
 
 export interface BackupExtensionOptions {
   readonly restic: Restic;
@@ -20,14 +21,14 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
   const { restic, serve, list, repositoriesDir, pendingHostPaths } = options;
   return {
     routes(kubelet, needs) {
-      const { host, directory: kubeletDir, localVolumes, paths } = kubelet;
+      const { host, directory: kubeletDir, paths } = kubelet;
       const { clock } = kubelet.world;
       const backups = {
         serve,
         probe: (folder = repositoriesDir) => host.storage.findBrokenMounts([folder]),
         kept: new HostedRepositories({ clock, list, folder: repositoriesDir }),
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
-        volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: localVolumes }),
+        volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new VolumeCaptures(kubelet) }),
       };
       return backupRoutes(clock, backups, needs);
     },

@@ -2,16 +2,18 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import type { BackupOrigin, KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
-import type { JobFailure, RestoreJob, SaveJob, SaveOutcome } from "../api/backups.ts";
+import type { KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
+import { type JobFailure, type RestoreJob, type SaveJob, type SaveOutcome, snapshotContents } from "../api/backups.ts";
 import { type Restic, ResticError, type Saved } from "../restic/index.ts";
 import { type Hook, type HookDependencies, hookOf, runHook } from "./hooks.ts";
+import type { BackupOrigin, VolumeCaptures } from "./volume-captures.ts";
 
 export interface VolumeBackupsOptions extends HookDependencies {
   readonly nodeName: string;
   readonly events: KubeletEvents;
   readonly restic: Restic;
-  readonly volumes: Pick<LocalVolumes, "view" | "stage" | "fill">;
+  readonly volumes: Pick<VolumeCaptures, "view" | "stage">;
+  readonly localVolumes: Pick<LocalVolumes, "fill">;
   readonly pods: () => readonly Pod[];
   /** Returns the mount path of the pod's volume, or undefined if it is not mounted. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
@@ -60,9 +62,9 @@ export class VolumeBackups {
   }
 
   async restore({ repository, snapshotId, folder, ...sizes }: RestoreJob, { signal }: JobControl): Promise<void> {
-    const { restic, volumes } = this.#options;
+    const { restic, localVolumes } = this.#options;
     const write = (path: string, until: AbortSignal) => restic.open(repository, until).restore(snapshotId, path);
-    await volumes.fill(folder, { ...sizes, write }, signal);
+    await localVolumes.fill(folder, { ...sizes, inner: snapshotContents.volume, write }, signal);
   }
 
   async #save(job: SaveJob, control: JobControl): Promise<SaveOutcome> {

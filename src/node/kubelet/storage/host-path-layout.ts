@@ -1,4 +1,4 @@
-/** File names shared by host path backups and restores. */
+/** File names shared by the code that copies host paths and the code that fills them. */
 
 /** A snapshot of a single file is a directory that contains the file under this name. */
 export const savedFileName = "file";

@@ -2,6 +2,7 @@ import { describe, expect, mock, spyOn, test } from "bun:test";
 import { affinityToNode, localAnnotations, localVolumeDriver } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { VolumeCaptures } from "#features/backup/node/volume-captures.ts";
 import type { KubeletEvents } from "../events.ts";
 import { createMemoryHost } from "../memory-host.ts";
 import { Freezes } from "./freezes.ts";
@@ -52,6 +53,7 @@ function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOpt
     },
     ...options,
   });
+  const captures = new VolumeCaptures({ world, host, directory: "/kubelet", localVolumes: volumes });
   const ask = async (handle: string) => {
     const answer = volumes.copy("localSnapshots", handle, source);
     await Promise.allSettled([answer, world.advance(5_000)]);
@@ -69,7 +71,7 @@ function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOpt
       signal: new AbortController().signal,
     })!;
   };
-  return { world, host, volumes, running, reported, freezes, inventory, ask, setUp };
+  return { captures, world, host, volumes, running, reported, freezes, inventory, ask, setUp };
 }
 
 const userWith = (annotations: Record<string, string> = {}): PathUser => ({
@@ -190,7 +192,7 @@ test("recovery removes only views and incomplete copies, and thaws pods only if 
   const unmount = spyOn(host.storage, "removeMountPoint");
   const kept = ["/kubelet/pods/uid/file", "/kubelet/volumes/data/file", "/kubelet/volumes/.data.label"];
   const leftovers = ["/kubelet/volumes/.a.partial", "/kubelet/snapshots/.b.removed"];
-  for (const path of [...kept, ...leftovers, "/kubelet/backup-views/data"]) host.put(path, "");
+  for (const path of [...kept, ...leftovers, "/kubelet/temporary-mounts/data"]) host.put(path, "");
   for (let round = 0; round < 2; round++) {
     volumes.recover();
     await world.settle();
@@ -248,7 +250,7 @@ describe("setting up a volume", () => {
 test("a restore leaves nothing behind if it fails, and never overwrites a directory", async () => {
   const { host, volumes, inventory } = start();
   const fill = (write: (path: string) => Promise<void>) =>
-    volumes.fill("data", { write, capacityBytes: 2, sizeBytes: 1 }, signal);
+    volumes.fill("data", { write, inner: "volume", capacityBytes: 2, sizeBytes: 1 }, signal);
   const failing = async (path: string) => {
     host.put(`${path}/file`, "");
     throw new Error(`cannot fill ${path}`);
@@ -282,14 +284,14 @@ describe("a backup", () => {
   const sources = ["/kubelet/volumes/data", "/srv"];
 
   test("reads idle directories in place, and always removes its mounts", async () => {
-    const { host, volumes } = start();
+    const { host, captures } = start();
     const unmount = spyOn(host.storage, "removeMountPoint");
-    expect(await volumes.view(origins, signal)).toBeUndefined();
+    expect(await captures.view(origins, signal)).toBeUndefined();
     const mount = spyOn(host.storage, "viewResting").mockResolvedValue("same");
-    expect(await volumes.view([...origins, { folder: "file", isFile: true }], signal)).toBeUndefined();
+    expect(await captures.view([...origins, { folder: "file", isFile: true }], signal)).toBeUndefined();
     {
-      await using view = (await volumes.view(origins, signal))!;
-      expect(view.paths).toEqual(["/kubelet/backup-views/data/volume", "/kubelet/backup-views/site/volume"]);
+      await using view = (await captures.view(origins, signal))!;
+      expect(view.paths).toEqual(["/kubelet/temporary-mounts/data/volume", "/kubelet/temporary-mounts/site/volume"]);
       const folders = sources.map((from, index) => ({ from, to: view.paths[index] }));
       expect(mount).toHaveBeenCalledWith({ folders, changedBeforeMs: -10_000 }, signal);
       spyOn(host.storage, "fingerprintOf").mockResolvedValueOnce("same").mockResolvedValueOnce("changed");
@@ -300,12 +302,12 @@ describe("a backup", () => {
   });
 
   test("replaces a leftover copy, and afterwards removes only its own copies", async () => {
-    const { host, volumes } = start();
+    const { host, captures } = start();
     const paths = ["data", "site"].map((name) => `/kubelet/snapshots/.backup-${name}.partial/volume`);
     for (const path of [...sources, `${paths[0]}/stale`]) host.put(path, "");
     const copy = spyOn(host.storage, "copyLocal").mockImplementation(async () => host.put(paths[1]!, ""));
     {
-      await using staged = await volumes.stage(origins, [], signal);
+      await using staged = await captures.stage(origins, [], signal);
       expect([staged.paths, [...host.files.keys()]]).toEqual([paths, [...sources, paths[1]!]]);
     }
     expect([...host.files.keys()]).toEqual(sources);
@@ -317,9 +319,9 @@ describe("a backup", () => {
 
   test("freezes the writers of a host path, but not pods that only read", async () => {
     const reader = { ...userWith(), readOnly: true };
-    const { world, volumes, running, reported } = start([reader, { ...reader, pod: { metadata: { uid: "other" } } }]);
+    const { world, captures, running, reported } = start([reader, { ...reader, pod: { metadata: { uid: "other" } } }]);
     const writer = { metadata: { uid: "writer", annotations: { [localAnnotations.freezeTimeout]: "10m" } } };
-    const staged = volumes.stage(origins, [pod, writer], signal);
+    const staged = captures.stage(origins, [pod, writer], signal);
     await world.settle();
     const copy = running.get("volume")!;
     copy.onFreeze(true);

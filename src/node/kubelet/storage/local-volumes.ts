@@ -3,7 +3,6 @@
  * starts, and is never recreated. Controllers request copies, transfers and deletions through the kubelet API.
  */
 import {
-  capturedVolumeName,
   isLocalVolume,
   isLocalVolumeUsed,
   localAnnotations,
@@ -17,7 +16,7 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { parseDuration, Semaphore, type World } from "#lib/base/index.ts";
-import { backupViewsDirectoryOf, podsDirectoryOf } from "../base.ts";
+import { podsDirectoryOf, temporaryMountsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { DirectoryUsage } from "./directory-usage.ts";
@@ -51,29 +50,10 @@ export interface LocalVolumesOptions {
   readonly reachPeer: ReachPeer | undefined;
 }
 
-export interface VolumeFilling extends Pick<LocalFill, "capacityBytes" | "sizeBytes"> {
+export interface VolumeFilling extends Pick<LocalFill, "inner" | "capacityBytes" | "sizeBytes"> {
   readonly write: (path: string, signal: AbortSignal) => Promise<void>;
 }
 
-/** What a backup reads: `path` if it is set, otherwise the local volume `folder`. */
-export interface BackupOrigin {
-  readonly folder: string;
-  readonly path?: string | undefined;
-  readonly isFile?: boolean | undefined;
-}
-
-/** Each path ends with `volume`, and is stable across backups, so that restic finds its parent snapshot. */
-export interface BackupSources extends AsyncDisposable {
-  readonly paths: readonly string[];
-}
-
-export interface RestingSources extends BackupSources {
-  /** Call this after reading. The data is point-in-time consistent only if it returns true. */
-  isUnchanged(): Promise<boolean>;
-}
-
-/** A volume that changed this recently will probably change again while a backup reads it. */
-const restMs = 10_000;
 const freezeMsDefault = 10_000;
 const freezeMsMax = 10 * 60_000;
 /**
@@ -102,6 +82,11 @@ export class LocalVolumes implements VolumePlugin {
     });
   }
 
+  /** Resolves once the previous kubelet's temporary mounts and directories are gone, so that new ones are safe. */
+  get recovered(): Promise<void> {
+    return this.#recovered;
+  }
+
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
     return request.persistent && isLocalVolume(request.persistent) ? this.#setUp(request) : undefined;
   }
@@ -111,8 +96,8 @@ export class LocalVolumes implements VolumePlugin {
    * should poll again.
    */
   async copy(kind: LocalKind, name: string, { from, sizeBytes, mayBeMissing }: LocalCopy): Promise<boolean> {
-    const to = this.#pathOf(kind, name);
-    const source = this.#pathOf(from.kind, from.handle);
+    const to = this.pathOf(kind, name);
+    const source = this.pathOf(from.kind, from.handle);
     const run = async (signal: AbortSignal): Promise<void> => {
       await this.#options.paths.check(to);
       await this.#copy([{ from: source, to, sizeBytes, mayBeMissing }], signal);
@@ -127,7 +112,7 @@ export class LocalVolumes implements VolumePlugin {
   async receive(name: string, { from, sizeBytes, pass }: LocalTransfer): Promise<boolean> {
     const { host, reachPeer } = this.#options;
     if (reachPeer === undefined) throw new Error("this node cannot fetch volumes from other nodes");
-    const to = this.#pathOf("localVolumes", name);
+    const to = this.pathOf("localVolumes", name);
     const transfer = { to, sizeBytes, isLast: pass === "last" };
     const run = async (signal: AbortSignal): Promise<void> => {
       await this.#recovered;
@@ -137,75 +122,21 @@ export class LocalVolumes implements VolumePlugin {
     return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
   }
 
-  /** Exposes the volumes in place for a backup, without copying. Returns undefined unless all of them are idle. */
-  async view(origins: readonly BackupOrigin[], signal: AbortSignal): Promise<RestingSources | undefined> {
-    if (origins.some(({ isFile }) => isFile)) return undefined;
-    const { world, host, directory } = this.#options;
-    const root = backupViewsDirectoryOf(directory);
-    const sources = origins.map((origin) => this.#sourceOf(origin));
-    const paths = origins.map(({ folder }) => `${root}/${folder}/${capturedVolumeName}`);
-    const remove = () => host.storage.removeMountPoint(root, root);
-    await this.#recovered;
-    const folders = await this.#resolveSources(sources.map((from, index) => ({ from, to: paths[index]! })));
-    await using stack = new AsyncDisposableStack();
-    stack.defer(remove);
-    const changedBeforeMs = world.clock.now() - restMs;
-    const fingerprint = await host.storage.viewResting({ folders, changedBeforeMs }, signal);
-    if (fingerprint === undefined) return undefined;
-    stack.move();
-    return {
-      paths,
-      isUnchanged: async () => (await host.storage.fingerprintOf(sources, changedBeforeMs, signal)) === fingerprint,
-      [Symbol.asyncDispose]: remove,
-    };
+  /** Copies several directories as of one point in time. Freezes `writers` along with the pods that mount them. */
+  copyTogether(copies: readonly LocalCopyPaths[], writers: readonly Pod[], signal: AbortSignal): Promise<void> {
+    const sources = copies.map(({ from }) => from);
+    const run = (until: AbortSignal) => this.#copy(copies, until, writers);
+    return this.#copies.run(copies[0]!.to, { id: "group", sources, run }, signal);
   }
 
   /**
-   * Makes point-in-time copies of the volumes for a backup. The copies are not API snapshots. They are removed when the
-   * result is disposed, or else at the next kubelet start.
-   *
-   * @param writers the pods that write to the origins that have a `path`
+   * Creates a volume's directory, unless it exists. `write` fills an empty directory named `inner`.
+   * Pods never see a partly filled volume.
    */
-  async stage(origins: readonly BackupOrigin[], writers: readonly Pod[], signal: AbortSignal): Promise<BackupSources> {
-    const { storage } = this.#options.host;
-    const parents = origins.map(({ folder }) =>
-      siblingPath(this.#pathOf("localSnapshots", `backup-${folder}`), "partial"),
-    );
-    const paths = parents.map((parent) => `${parent}/${capturedVolumeName}`);
-    const sources = origins.map((origin) => this.#sourceOf(origin));
-    const folders = sources.map((from, index) => ({
-      from,
-      to: paths[index]!,
-      sizeBytes: 0,
-      mayBeMissing: false,
-      isFile: origins[index]!.isFile,
-    }));
-    const remove = async (): Promise<void> => {
-      for (const path of paths) await storage.removeLocal(path);
-      await storage.removeLeftovers(parents, []);
-    };
-    await this.#recovered;
-    await using stack = new AsyncDisposableStack();
-    stack.defer(remove);
-    // Remove leftovers first, or they would be mistaken for the new copy.
-    if ((await Promise.all(parents.map((parent) => this.#options.host.list(parent)))).flat().length > 0) await remove();
-    await this.#copies.run(
-      paths[0]!,
-      { id: "backup", sources, run: (until) => this.#copy(folders, until, writers) },
-      signal,
-    );
-    const staged = stack.move();
-    return { paths, [Symbol.asyncDispose]: () => staged.disposeAsync() };
-  }
-
-  /**
-   * Restores a volume's directory from a backup, unless it exists. `write` fills an empty directory named `volume`.
-   * Pods never see a partial restore.
-   */
-  async fill(name: string, { write, ...sizes }: VolumeFilling, signal: AbortSignal): Promise<void> {
+  async fill(name: string, { write, ...layout }: VolumeFilling, signal: AbortSignal): Promise<void> {
     const { host, inventory } = this.#options;
-    const path = this.#pathOf("localVolumes", name);
-    const fill = { path, inner: capturedVolumeName, ...sizes };
+    const path = this.pathOf("localVolumes", name);
+    const fill = { path, ...layout };
     const run = async (until: AbortSignal): Promise<void> => {
       await this.#recovered;
       await this.#options.paths.accept(path);
@@ -219,7 +150,7 @@ export class LocalVolumes implements VolumePlugin {
         throw error;
       }
     };
-    await this.#copies.run(path, { id: "restore", run }, signal);
+    await this.#copies.run(path, { id: "fill", run }, signal);
     await inventory.publish();
   }
 
@@ -228,7 +159,7 @@ export class LocalVolumes implements VolumePlugin {
    * volume.
    */
   allowReader(name: string, nodeName: string): { readonly isInUse: boolean } {
-    const isInUse = this.#options.usersOf(this.#pathOf("localVolumes", name)).length > 0;
+    const isInUse = this.#options.usersOf(this.pathOf("localVolumes", name)).length > 0;
     const nowMs = this.#options.world.clock.monotonicMs();
     for (const [folder, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(folder);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
@@ -237,7 +168,7 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Rejects unless the volume's directory holds the data that its pods have written. */
   check(name: string): Promise<void> {
-    return this.#options.paths.check(this.#pathOf("localVolumes", name));
+    return this.#options.paths.check(this.pathOf("localVolumes", name));
   }
 
   mayRead(name: string, nodeName: string): boolean {
@@ -247,7 +178,7 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Serves a transfer request from the node that is fetching the volume. */
   send(name: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array> {
-    return this.#options.host.storage.sendLocal(this.#pathOf("localVolumes", name), request, signal);
+    return this.#options.host.storage.sendLocal(this.pathOf("localVolumes", name), request, signal);
   }
 
   /**
@@ -256,7 +187,7 @@ export class LocalVolumes implements VolumePlugin {
    */
   async remove(kind: LocalKind, name: string): Promise<void> {
     const { host, usersOf, inventory } = this.#options;
-    const path = this.#pathOf(kind, name);
+    const path = this.pathOf(kind, name);
     const [user] = usersOf(path);
     if (user !== undefined)
       throw new Error(`the pod ${user.pod.metadata.namespace}/${user.pod.metadata.name} still uses ${name}`);
@@ -269,8 +200,8 @@ export class LocalVolumes implements VolumePlugin {
   /** Thaws pods only if there are leftovers, because a pod is frozen only while an incomplete copy exists. */
   async #recover(): Promise<void> {
     const { host, directory } = this.#options;
-    const views = backupViewsDirectoryOf(directory);
-    if ((await host.list(views)).length > 0) await host.storage.removeMountPoint(views, views);
+    const mounts = temporaryMountsDirectoryOf(directory);
+    if ((await host.list(mounts)).length > 0) await host.storage.removeMountPoint(mounts, mounts);
     const leftovers: string[] = [];
     for (const parent of localKinds.map((kind) => `${directory}/${localDirectories[kind]}`)) {
       leftovers.push(...(await host.list(parent)).filter(isLeftover).map((name) => `${parent}/${name}`));
@@ -288,7 +219,7 @@ export class LocalVolumes implements VolumePlugin {
   async #copy(folders: readonly LocalCopyPaths[], signal: AbortSignal, writers: readonly Pod[] = []): Promise<void> {
     const { host, events, freezes, usersOf } = this.#options;
     await this.#recovered;
-    const resolved = await this.#resolveSources(folders);
+    const resolved = await this.resolveSources(folders);
     const mounting = resolved.flatMap(({ from }) => usersOf(from));
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
@@ -317,8 +248,8 @@ export class LocalVolumes implements VolumePlugin {
     }
   }
 
-  /** Checks and resolves the sources of a copy. A directory that is backed up holds an application's files. */
-  async #resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(folders: readonly T[]): Promise<T[]> {
+  /** Checks and resolves the sources of a copy. They hold an application's files, so they become untrusted. */
+  async resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(folders: readonly T[]): Promise<T[]> {
     const { paths } = this.#options;
     const resolved: T[] = [];
     for (const folder of folders) {
@@ -340,7 +271,7 @@ export class LocalVolumes implements VolumePlugin {
     if (volume.metadata.annotations?.[localAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
     const owner = localNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);
-    const path = this.#pathOf("localVolumes", localFolderOf(volume));
+    const path = this.pathOf("localVolumes", localFolderOf(volume));
     await this.#options.paths.admit(pod, path);
     let sizeBytes = 0;
     const prepare = async (latest: PersistentVolume) => {
@@ -391,13 +322,12 @@ export class LocalVolumes implements VolumePlugin {
     }
   }
 
-  #sourceOf({ folder, path }: BackupOrigin): string {
-    // Validate the name in both cases, because it is used in other paths too.
-    const local = this.#pathOf("localVolumes", folder);
-    return path ?? local;
+  /** Returns a path on the volumes' file system that is removed at the next kubelet start. */
+  temporaryPathOf(name: string): string {
+    return siblingPath(this.pathOf("localSnapshots", name), "partial");
   }
 
-  #pathOf(kind: LocalKind, name: string): string {
+  pathOf(kind: LocalKind, name: string): string {
     return localPathOf(this.#options.directory, kind, name);
   }
 }

@@ -1,0 +1,95 @@
+/** Gives restic a point-in-time view or copy of volumes (decision 0100). */
+import type { Pod } from "#api/types/core.v1.ts";
+import { type KubeletParts, temporaryMountsDirectoryOf } from "#node/kubelet/public.ts";
+import { snapshotContents } from "../api/backups.ts";
+
+/** What a backup reads: `path` if it is set, otherwise the local volume `folder`. */
+export interface BackupOrigin {
+  readonly folder: string;
+  readonly path?: string | undefined;
+  readonly isFile?: boolean | undefined;
+}
+
+/** Each path ends with `volume`, and is stable across backups, so that restic finds its parent snapshot. */
+export interface BackupSources extends AsyncDisposable {
+  readonly paths: readonly string[];
+}
+
+export interface RestingSources extends BackupSources {
+  /** Call this after reading. The data is point-in-time consistent only if it returns true. */
+  isUnchanged(): Promise<boolean>;
+}
+
+/** A volume that changed this recently will probably change again while a backup reads it. */
+const restMs = 10_000;
+
+type Kubelet = Pick<KubeletParts, "world" | "host" | "directory" | "localVolumes">;
+
+export class VolumeCaptures {
+  readonly #kubelet: Kubelet;
+
+  constructor(kubelet: Kubelet) {
+    this.#kubelet = kubelet;
+  }
+
+  /** Exposes the volumes in place for a backup, without copying. Returns undefined unless all of them are idle. */
+  async view(origins: readonly BackupOrigin[], signal: AbortSignal): Promise<RestingSources | undefined> {
+    if (origins.some(({ isFile }) => isFile)) return undefined;
+    const { world, host, directory, localVolumes } = this.#kubelet;
+    const root = temporaryMountsDirectoryOf(directory);
+    const sources = origins.map((origin) => this.#sourceOf(origin));
+    const paths = origins.map(({ folder }) => `${root}/${folder}/${snapshotContents.volume}`);
+    const remove = () => host.storage.removeMountPoint(root, root);
+    await localVolumes.recovered;
+    const folders = await localVolumes.resolveSources(sources.map((from, index) => ({ from, to: paths[index]! })));
+    await using stack = new AsyncDisposableStack();
+    stack.defer(remove);
+    const changedBeforeMs = world.clock.now() - restMs;
+    const fingerprint = await host.storage.viewResting({ folders, changedBeforeMs }, signal);
+    if (fingerprint === undefined) return undefined;
+    stack.move();
+    return {
+      paths,
+      isUnchanged: async () => (await host.storage.fingerprintOf(sources, changedBeforeMs, signal)) === fingerprint,
+      [Symbol.asyncDispose]: remove,
+    };
+  }
+
+  /**
+   * Makes point-in-time copies of the volumes for a backup. The copies are not API snapshots. They are removed when the
+   * result is disposed, or else at the next kubelet start.
+   *
+   * @param writers the pods that write to the origins that have a `path`
+   */
+  async stage(origins: readonly BackupOrigin[], writers: readonly Pod[], signal: AbortSignal): Promise<BackupSources> {
+    const { host, localVolumes } = this.#kubelet;
+    const parents = origins.map(({ folder }) => localVolumes.temporaryPathOf(`backup-${folder}`));
+    const paths = parents.map((parent) => `${parent}/${snapshotContents.volume}`);
+    const sources = origins.map((origin) => this.#sourceOf(origin));
+    const folders = sources.map((from, index) => ({
+      from,
+      to: paths[index]!,
+      sizeBytes: 0,
+      mayBeMissing: false,
+      isFile: origins[index]!.isFile,
+    }));
+    const remove = async (): Promise<void> => {
+      for (const path of paths) await host.storage.removeLocal(path);
+      await host.storage.removeLeftovers(parents, []);
+    };
+    await localVolumes.recovered;
+    await using stack = new AsyncDisposableStack();
+    stack.defer(remove);
+    // Remove leftovers first, or they would be mistaken for the new copy.
+    if ((await Promise.all(parents.map((parent) => host.list(parent)))).flat().length > 0) await remove();
+    await localVolumes.copyTogether(folders, writers, signal);
+    const staged = stack.move();
+    return { paths, [Symbol.asyncDispose]: () => staged.disposeAsync() };
+  }
+
+  #sourceOf({ folder, path }: BackupOrigin): string {
+    // Validate the name in both cases, because it is used in other paths too.
+    const local = this.#kubelet.localVolumes.pathOf("localVolumes", folder);
+    return path ?? local;
+  }
+}
