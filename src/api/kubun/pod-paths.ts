@@ -1,4 +1,5 @@
 /** Node annotations that describe the network paths between a node's pods and the pods of other nodes. */
+import * as v from "valibot";
 import type { Node } from "../types/core.v1.ts";
 
 /** Nodes exchange their keys and path measurements through this annotation. */
@@ -25,15 +26,16 @@ export interface PodPath {
 export function podPathsOf(node: Node): readonly PodPath[] {
   const text = node.metadata.annotations?.[podPathsAnnotation];
   if (text === undefined) return [];
+  const name = v.pipe(v.string(), v.regex(/^[a-z0-9.-]*$/));
+  const schema = v.object({
+    encapsulation: v.picklist(["routes", "vxlan", "wireguard", "blocked"]),
+    relay: v.optional(name),
+    mtu: v.optional(v.pipe(v.number(), v.integer())),
+    nodes: v.array(name),
+  } satisfies Partial<Record<keyof PodPath, unknown>>);
   try {
-    return (JSON.parse(text) as readonly PodPath[]).filter(isWellFormed);
+    return (JSON.parse(text) as readonly PodPath[]).filter((path) => v.is(schema, path));
   } catch {
     return [];
   }
 }
-
-const isWellFormed = ({ encapsulation, relay = "", mtu = 0, nodes }: PodPath): boolean =>
-  ["routes", "vxlan", "wireguard", "blocked"].includes(encapsulation) &&
-  Number.isInteger(mtu) &&
-  Array.isArray(nodes) &&
-  [relay, ...nodes].every((name) => typeof name === "string" && /^[a-z0-9.-]*$/.test(name));

@@ -1,4 +1,5 @@
 /** Node metadata for clusters that span several sites. */
+import * as v from "valibot";
 import type { Node } from "../types/core.v1.ts";
 import { canonicalIp } from "#lib/base/index.ts";
 import { type ServerPath, uncheckedServerPathsOf } from "./server-paths.ts";
@@ -10,19 +11,13 @@ export const isRemote = ({ metadata }: Pick<Node, "metadata">): boolean => metad
 
 /** Parses the server paths annotation. Malformed entries are dropped, because nodes write the annotation themselves. */
 export const serverPathsOf = (node: Pick<Node, "metadata">): readonly ServerPath[] =>
-  uncheckedServerPathsOf(node).filter(isWellFormed);
+  uncheckedServerPathsOf(node).filter((path) => v.is(serverPathSchema, path));
 
-const isWellFormed = ({
-  server,
-  address,
-  port,
-  observedAddress,
-  reachableAddress = observedAddress,
-}: ServerPath): boolean =>
-  typeof server === "string" &&
-  [address, observedAddress, reachableAddress].every(
-    (each) => typeof each === "string" && canonicalIp(each) === each,
-  ) &&
-  Number.isInteger(port) &&
-  port > 0 &&
-  port <= 0xffff;
+const ipSchema = v.custom<string>((each) => typeof each === "string" && canonicalIp(each) === each);
+const serverPathSchema = v.object({
+  server: v.string(),
+  address: ipSchema,
+  port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(0xffff)),
+  observedAddress: ipSchema,
+  reachableAddress: v.optional(ipSchema),
+} satisfies Partial<Record<keyof ServerPath, unknown>>);

@@ -2,10 +2,11 @@
  * Parses a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). Fields that would have no effect in kubun are
  * rejected. Pure.
  */
+import * as v from "valibot";
 import type { NodeAffinity, TopologySpreadConstraint } from "#api/types/core.v1.ts";
-import { type Backoff, lookupTable, parseDuration } from "#lib/base/index.ts";
+import { type Backoff, isJsonObject, parseDuration } from "#lib/base/index.ts";
 import { plugins } from "../plugins/index.ts";
-import type { PluginName, Profile, ScoringStrategy, ShapePoint, WeightedResource } from "./profile.ts";
+import type { Profile } from "./profile.ts";
 import type { Extender } from "../extenders/extender-clients.ts";
 import { defaultProfile } from "./default-profile.ts";
 import { defaultBackoff } from "../queue/scheduling-queue.ts";
@@ -21,293 +22,236 @@ export class SchedulerConfigurationError extends Error {
   override readonly name = "SchedulerConfigurationError";
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+const anyMap = <T extends object>() => v.custom<T>(isJsonObject, "expected a map");
+
+/** A map that defaults to empty. Unlike `v.strictObject`, it reports every unknown key. */
+function map<const Entries extends v.ObjectEntries>(entries: Entries) {
+  const unknownKey = v.never(`not supported here; known are ${Object.keys(entries).join(", ")}`);
+  const object: v.GenericSchema = v.objectWithRest(entries, unknownKey, "is required");
+  type Output = v.InferOutput<v.ObjectSchema<Entries, undefined>>;
+  return v.nullish(v.pipe(anyMap(), object as v.GenericSchema<object, Output>), {});
+}
+
+const list = <T>(item: v.GenericSchema<unknown, T>) => v.nullish(v.array(item, "expected a list"), []);
+const text = v.string("expected text");
+const flag = v.nullish(v.boolean("expected true or false"), false);
+
+function integer(min: number, max: number) {
+  const schema = v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
+  return v.message(schema, `expected a whole number from ${min} to ${max}`);
+}
+
+const percentage = v.optional(integer(0, 100));
+const weight = v.optional(integer(1, 100), 1);
+
+const extenderSchema = v.pipe(
+  map({
+    urlPrefix: v.pipe(text, v.url("expected a URL such as http://127.0.0.1:8888/scheduler")),
+    ...v.entriesFromList(["filterVerb", "prioritizeVerb", "preemptVerb", "bindVerb"], v.exactOptional(text)),
+    weight,
+    httpTimeout: v.pipe(
+      v.optional(text, "5s"),
+      v.transform((each) => parseDuration(each) ?? 0),
+      v.gtValue(0, "expected a duration such as 5s"),
+    ),
+    nodeCacheCapable: flag,
+    ignorable: flag,
+    managedResources: list(map({ name: text })),
+  }),
+  v.transform(({ httpTimeout, managedResources, ...fields }): Extender => ({
+    ...fields,
+    timeoutMs: httpTimeout,
+    managedResources: managedResources.map(({ name }) => name),
+  })),
+);
+
+const resourcesSchema = v.pipe(
+  list(map({ name: text, weight })),
+  v.transform((listed) => (listed.length > 0 ? listed : defaultProfile.nodeResourcesBalancedAllocation.resources)),
+);
+
+const shapeSchema = v.pipe(
+  list(map({ utilization: v.optional(integer(0, 100), 0), score: v.optional(integer(0, 10), 0) })),
+  v.check(
+    (shape) => shape.every((each, index) => index === 0 || each.utilization > shape[index - 1]!.utilization),
+    "utilization values must be sorted in increasing order",
+  ),
+);
+
+const strategies = ["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"] as const;
+const strategySchema = v.pipe(
+  map({
+    type: v.nullish(v.picklist(strategies, `expected ${strategies.join(", ")}`), "LeastAllocated"),
+    resources: resourcesSchema,
+    requestedToCapacityRatio: map({ shape: shapeSchema }),
+  }),
+  v.check(
+    (each) => each.type !== "RequestedToCapacityRatio" || each.requestedToCapacityRatio.shape.length > 0,
+    "requestedToCapacityRatio.shape must have at least one point",
+  ),
+);
+
+const constraintSchema = v.pipe(
+  anyMap<TopologySpreadConstraint>(),
+  v.check((each) => !each.labelSelector, "constraint must not define a selector, as they deduced for each pod"),
+);
+
+const typeMeta = v.entriesFromList(["apiVersion", "kind"], v.optional(v.unknown()));
+
+/** An entry of `pluginConfig`. Its `args` are parsed into the profile fields that they set. */
+const pluginConfig = <T>(
+  name: string,
+  args: v.GenericSchema<object | null | undefined, T>,
+  toProfile: (args: T) => Partial<Profile>,
+) =>
+  v.strictObject(
+    { name: v.literal(name), args: v.pipe(args, v.transform(toProfile)) },
+    "not supported here; known are name, args",
+  );
+
+const pluginConfigs = [
+  pluginConfig(
+    "NodeResourcesFit",
+    map({
+      ...typeMeta,
+      ignoredResources: list(text),
+      ignoredResourceGroups: list(text),
+      scoringStrategy: strategySchema,
+    }),
+    (nodeResourcesFit) => ({ nodeResourcesFit }),
+  ),
+  pluginConfig("NodeResourcesBalancedAllocation", map({ ...typeMeta, resources: resourcesSchema }), (args) => ({
+    nodeResourcesBalancedAllocation: args,
+  })),
+  pluginConfig(
+    "NodeAffinity",
+    map({ ...typeMeta, addedAffinity: v.nullish(anyMap<NodeAffinity>()) }),
+    ({ addedAffinity }) => ({ nodeAffinity: addedAffinity ? { addedAffinity } : {} }),
+  ),
+  pluginConfig(
+    "InterPodAffinity",
+    map({
+      ...typeMeta,
+      hardPodAffinityWeight: v.optional(integer(0, 100), defaultProfile.interPodAffinity.hardPodAffinityWeight),
+      ignorePreferredTermsOfExistingPods: flag,
+    }),
+    (interPodAffinity) => ({ interPodAffinity }),
+  ),
+  pluginConfig(
+    "PodTopologySpread",
+    v.pipe(
+      map({ ...typeMeta, defaultConstraints: list(constraintSchema), defaultingType: v.nullish(text) }),
+      v.check(
+        (args) => args.defaultingType === "List" || args.defaultConstraints.length === 0,
+        "when defaultingType is System, defaultConstraints must be empty",
+      ),
+    ),
+    ({ defaultingType, defaultConstraints }) =>
+      defaultingType === "List" ? { podTopologySpread: { defaultingType, defaultConstraints } } : {},
+  ),
+  pluginConfig("VolumeBinding", map({ ...typeMeta, shape: shapeSchema }), ({ shape }) =>
+    shape.length > 0 ? { volumeBinding: { shape } } : {},
+  ),
+];
 
 const pluginNames = plugins.map((each) => each.name);
+const noPlugin = ({ received }: v.BaseIssue<unknown>) => `no plugin ${received}; there are ${pluginNames.join(", ")}`;
+const pluginSetSchema = map({
+  enabled: list(map({ name: v.picklist(pluginNames, noPlugin), weight: v.optional(integer(0, 100)) })),
+  disabled: list(map({ name: v.picklist([...pluginNames, "*"], noPlugin) })),
+});
+
+/** The extension points. Later ones override earlier ones. */
+const points = ["multiPoint", "preEnqueue", "preFilter", "filter", "postFilter", "preScore", "score"] as const;
+
+const profileSchema = map({
+  schedulerName: v.optional(text, defaultProfile.schedulerName),
+  plugins: map(v.entriesFromList(points, pluginSetSchema)),
+  pluginConfig: list(
+    v.variant(
+      "name",
+      pluginConfigs,
+      (issue) => `no plugin ${issue.received} with arguments; expected ${issue.expected}`,
+    ),
+  ),
+  percentageOfNodesToScore: percentage,
+});
+
+const profilesSchema = v.pipe(
+  list(profileSchema),
+  // Unlike `v.check`, this also runs if a profile is invalid.
+  v.rawCheck(({ dataset: { value }, addIssue }) => {
+    const names = [value].flat().flatMap((each) => (isJsonObject(each) ? [each["schedulerName"]] : []));
+    for (const name of new Set(names.filter((each, index) => names.indexOf(each) !== index)))
+      addIssue({ message: `two profiles are called ${JSON.stringify(name)}` });
+  }),
+);
+
+const wrongKind = "expected KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1";
+const configurationSchema = v.pipe(
+  map({
+    apiVersion: v.literal("kubescheduler.config.k8s.io/v1", wrongKind),
+    kind: v.literal("KubeSchedulerConfiguration", wrongKind),
+    profiles: profilesSchema,
+    percentageOfNodesToScore: percentage,
+    podInitialBackoffSeconds: v.optional(integer(1, 3_600), 1),
+    podMaxBackoffSeconds: v.optional(integer(1, 3_600)),
+    extenders: v.pipe(
+      list(extenderSchema),
+      v.check((all) => all.filter((each) => each.bindVerb).length <= 1, "only one of them can bind pods (bindVerb)"),
+    ),
+  }),
+  v.check(
+    (each) => (each.podMaxBackoffSeconds ?? Infinity) >= each.podInitialBackoffSeconds,
+    "podMaxBackoffSeconds must be at least podInitialBackoffSeconds",
+  ),
+);
 
 export function parseSchedulerConfiguration(document: unknown): SchedulerConfiguration {
-  const problems = new Problems();
-  const top = problems.fields(document, "", [
-    "apiVersion",
-    "kind",
-    "profiles",
-    "percentageOfNodesToScore",
-    "podInitialBackoffSeconds",
-    "podMaxBackoffSeconds",
-    "extenders",
-  ]);
-  if (top.kind !== "KubeSchedulerConfiguration" || top.apiVersion !== "kubescheduler.config.k8s.io/v1") {
-    problems.add("kind", "expected KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
-  }
-  const percentage = problems.number(top.percentageOfNodesToScore, "percentageOfNodesToScore", 0, 100);
-  const listed = problems.list(top.profiles, "profiles");
-  const profiles = listed.map((each, index) => parseProfile(problems, each, `profiles[${index}]`, percentage));
-  const names = profiles.map((each) => each.schedulerName);
-  for (const name of new Set(names.filter((each, index) => names.indexOf(each) !== index))) {
-    problems.add("profiles", `two profiles are called ${JSON.stringify(name)}`);
-  }
-  const initial = problems.number(top.podInitialBackoffSeconds, "podInitialBackoffSeconds", 1, 3_600) ?? 1;
-  const most = problems.number(top.podMaxBackoffSeconds, "podMaxBackoffSeconds", initial, 3_600);
-  const extenders = problems.list(top.extenders, "extenders");
-  const parsed = extenders.map((each, index) => parseExtender(problems, each, `extenders[${index}]`));
-  if (parsed.filter((each) => each.bindVerb).length > 1) {
-    problems.add("extenders", "only one of them can bind pods (bindVerb)");
-  }
-  problems.throwAny();
+  const result = v.safeParse(configurationSchema, document);
+  if (!result.success) throw new SchedulerConfigurationError(formatIssues(result.issues));
+  const { extenders, profiles, percentageOfNodesToScore, podInitialBackoffSeconds, podMaxBackoffSeconds } =
+    result.output;
+  const base = withPercentage(defaultProfile, percentageOfNodesToScore);
+  const initialMs = podInitialBackoffSeconds * 1_000;
+  const maxMs = podMaxBackoffSeconds ? podMaxBackoffSeconds * 1_000 : Math.max(initialMs, defaultBackoff.maxMs);
   return {
-    extenders: parsed,
-    profiles: profiles.length > 0 ? profiles : [withPercentage(defaultProfile, percentage)],
-    backoff: { initialMs: initial * 1_000, maxMs: (most ?? Math.max(initial, defaultBackoff.maxMs / 1_000)) * 1_000 },
+    extenders,
+    profiles: profiles.length > 0 ? profiles.map((each) => buildProfile(base, each)) : [base],
+    backoff: { initialMs, maxMs },
   };
 }
 
-function parseExtender(problems: Problems, value: unknown, path: string): Extender {
-  const fields = problems.fields(value, path, [
-    "urlPrefix",
-    "filterVerb",
-    "prioritizeVerb",
-    "preemptVerb",
-    "bindVerb",
-    "weight",
-    "httpTimeout",
-    "nodeCacheCapable",
-    "ignorable",
-    "managedResources",
-  ]);
-  const text = (key: string) => problems.text(fields[key], `${path}.${key}`);
-  const urlPrefix = text("urlPrefix") ?? "";
-  if (!URL.canParse(urlPrefix))
-    problems.add(`${path}.urlPrefix`, "expected a URL such as http://127.0.0.1:8888/scheduler");
-  const timeoutMs = parseDuration(text("httpTimeout") ?? "5s");
-  if (!timeoutMs || timeoutMs < 0) problems.add(`${path}.httpTimeout`, "expected a duration such as 5s");
-  const verbs = ["filterVerb", "prioritizeVerb", "preemptVerb", "bindVerb"].flatMap((key) => {
-    const verb = text(key);
-    return verb ? [[key, verb]] : [];
-  });
-  return {
-    urlPrefix,
-    ...(Object.fromEntries(verbs) as Pick<Extender, "filterVerb">),
-    weight: problems.number(fields.weight, `${path}.weight`, 1, 100) ?? 1,
-    timeoutMs: timeoutMs ?? 0,
-    nodeCacheCapable: fields.nodeCacheCapable === true,
-    ignorable: fields.ignorable === true,
-    managedResources: problems.list(fields.managedResources, `${path}.managedResources`).map((each, index) => {
-      const at = `${path}.managedResources[${index}]`;
-      return problems.text(problems.fields(each, at, ["name"]).name, `${at}.name`) ?? "";
-    }),
-  };
+/** Lists unknown keys first, outermost first, because a misplaced key often causes the other issues. */
+function formatIssues(issues: readonly v.BaseIssue<unknown>[]): string {
+  const rankOf = ({ type, path }: v.BaseIssue<unknown>) => (type === "never" ? path!.length : Number.MAX_SAFE_INTEGER);
+  return issues
+    .toSorted((a, b) => rankOf(a) - rankOf(b))
+    .map((issue) => `${v.getDotPath(issue)?.replace(/\.(\d+)/g, "[$1]") ?? "the file"}: ${issue.message}`)
+    .join("\n");
 }
 
 function withPercentage(profile: Profile, percentageOfNodesToScore: number | undefined): Profile {
   return percentageOfNodesToScore === undefined ? profile : { ...profile, percentageOfNodesToScore };
 }
 
-function parseProfile(problems: Problems, value: unknown, path: string, percentage: number | undefined): Profile {
-  const fields = problems.fields(value, path, ["schedulerName", "plugins", "pluginConfig", "percentageOfNodesToScore"]);
-  const schedulerName = problems.text(fields.schedulerName, `${path}.schedulerName`) ?? defaultProfile.schedulerName;
-  const own = problems.number(fields.percentageOfNodesToScore, `${path}.percentageOfNodesToScore`, 0, 100);
-  let profile: Profile = withPercentage({ ...defaultProfile, schedulerName }, own ?? percentage);
-  profile = withPlugins(problems, profile, fields.plugins, `${path}.plugins`);
-  for (const [index, each] of problems.list(fields.pluginConfig, `${path}.pluginConfig`).entries()) {
-    const at = `${path}.pluginConfig[${index}]`;
-    const { name, args } = problems.fields(each, at, ["name", "args"]);
-    const parse = typeof name === "string" ? argumentsOf[name] : undefined;
-    if (parse) profile = { ...profile, ...parse(problems, args, `${at}.args`) };
-    else
-      problems.add(
-        `${at}.name`,
-        `no plugin ${JSON.stringify(name)} with arguments; there are ${Object.keys(argumentsOf).join(", ")}`,
-      );
-  }
-  return profile;
-}
-
-/** The extension points, and whether plugins filter or score at each. */
-const points: Readonly<Record<string, readonly ("filter" | "score")[]>> = {
-  multiPoint: ["filter", "score"],
-  preEnqueue: ["filter"],
-  preFilter: ["filter"],
-  filter: ["filter"],
-  postFilter: ["filter"],
-  preScore: ["score"],
-  score: ["score"],
-};
-
-function withPlugins(problems: Problems, profile: Profile, value: unknown, path: string): Profile {
-  const filters = new Set(profile.filters);
-  const weights = new Map(profile.weights);
-  const sets = problems.fields(value, path, Object.keys(points));
-  for (const [point, roles] of Object.entries(points)) {
-    const at = `${path}.${point}`;
-    const set = problems.fields(sets[point], at, ["enabled", "disabled"]);
-    for (const [index, each] of problems.list(set.disabled, `${at}.disabled`).entries()) {
-      const { name } = problems.fields(each, `${at}.disabled[${index}]`, ["name"]);
-      const names = name === "*" ? pluginNames : problems.plugin(name, `${at}.disabled[${index}].name`);
-      for (const plugin of names) {
-        if (roles.includes("filter")) filters.delete(plugin);
-        if (roles.includes("score")) weights.delete(plugin);
-      }
+function buildProfile(base: Profile, fields: v.InferOutput<typeof profileSchema>): Profile {
+  const filters = new Set(base.filters);
+  const weights = new Map(base.weights);
+  for (const point of points) {
+    const isFiltering = point !== "preScore" && point !== "score";
+    const isScoring = point === "multiPoint" || !isFiltering;
+    const { enabled, disabled } = fields.plugins[point];
+    for (const name of disabled.flatMap((each) => (each.name === "*" ? pluginNames : each.name))) {
+      if (isFiltering) filters.delete(name);
+      if (isScoring) weights.delete(name);
     }
-    for (const [index, each] of problems.list(set.enabled, `${at}.enabled`).entries()) {
-      const { name, weight } = problems.fields(each, `${at}.enabled[${index}]`, ["name", "weight"]);
-      const given = problems.number(weight, `${at}.enabled[${index}].weight`, 0, 100);
-      for (const plugin of problems.plugin(name, `${at}.enabled[${index}].name`)) {
-        if (roles.includes("filter") && defaultProfile.filters.has(plugin)) filters.add(plugin);
-        if (roles.includes("score") && defaultProfile.weights.has(plugin)) weights.set(plugin, given || 1);
-      }
+    for (const plugin of enabled) {
+      if (isFiltering && base.filters.has(plugin.name)) filters.add(plugin.name);
+      if (isScoring && base.weights.has(plugin.name)) weights.set(plugin.name, plugin.weight || 1);
     }
   }
-  return { ...profile, filters, weights };
-}
-
-type ParseArguments = (problems: Problems, value: unknown, path: string) => Partial<Profile>;
-
-const typeKeys = ["apiVersion", "kind"];
-
-const argumentsOf = lookupTable<ParseArguments>({
-  NodeResourcesFit(problems, value, path) {
-    const known = ["ignoredResources", "ignoredResourceGroups", "scoringStrategy"];
-    const args = problems.fields(value, path, [...typeKeys, ...known]);
-    const texts = (key: string) => problems.list(args[key], `${path}.${key}`).map(String);
-    const strategy = parseStrategy(problems, args.scoringStrategy, `${path}.scoringStrategy`);
-    return {
-      nodeResourcesFit: {
-        ignoredResources: texts("ignoredResources"),
-        ignoredResourceGroups: texts("ignoredResourceGroups"),
-        scoringStrategy: strategy,
-      },
-    };
-  },
-  NodeResourcesBalancedAllocation(problems, value, path) {
-    const { resources } = problems.fields(value, path, [...typeKeys, "resources"]);
-    return { nodeResourcesBalancedAllocation: { resources: parseResources(problems, resources, `${path}.resources`) } };
-  },
-  NodeAffinity(problems, value, path) {
-    const { addedAffinity } = problems.fields(value, path, [...typeKeys, "addedAffinity"]);
-    return { nodeAffinity: addedAffinity ? { addedAffinity: addedAffinity as NodeAffinity } : {} };
-  },
-  InterPodAffinity(problems, value, path) {
-    const known = ["hardPodAffinityWeight", "ignorePreferredTermsOfExistingPods"];
-    const args = problems.fields(value, path, [...typeKeys, ...known]);
-    const weight = problems.number(args.hardPodAffinityWeight, `${path}.hardPodAffinityWeight`, 0, 100);
-    return {
-      interPodAffinity: {
-        hardPodAffinityWeight: weight ?? defaultProfile.interPodAffinity.hardPodAffinityWeight,
-        ignorePreferredTermsOfExistingPods: args.ignorePreferredTermsOfExistingPods === true,
-      },
-    };
-  },
-  PodTopologySpread(problems, value, path) {
-    const args = problems.fields(value, path, [...typeKeys, "defaultConstraints", "defaultingType"]);
-    const constraints = problems.list(args.defaultConstraints, `${path}.defaultConstraints`);
-    if (args.defaultingType !== "List") {
-      if (constraints.length === 0) return {};
-      problems.add(`${path}.defaultConstraints`, "when .defaultingType is System, this must be empty");
-    }
-    const own = constraints as readonly TopologySpreadConstraint[];
-    for (const [index, { labelSelector }] of own.entries()) {
-      const at = `${path}.defaultConstraints[${index}].labelSelector`;
-      if (labelSelector) problems.add(at, "constraint must not define a selector, as they deduced for each pod");
-    }
-    return { podTopologySpread: { defaultingType: "List", defaultConstraints: own } };
-  },
-  VolumeBinding(problems, value, path) {
-    const args = problems.fields(value, path, [...typeKeys, "shape"]);
-    const shape = parseShape(problems, args.shape, `${path}.shape`);
-    return shape.length > 0 ? { volumeBinding: { shape } } : {};
-  },
-});
-
-const strategies: readonly ScoringStrategy["type"][] = ["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"];
-
-function parseStrategy(problems: Problems, value: unknown, path: string): ScoringStrategy {
-  if (value === undefined) return defaultProfile.nodeResourcesFit.scoringStrategy;
-  const fields = problems.fields(value, path, ["type", "resources", "requestedToCapacityRatio"]);
-  const type = strategies.find((each) => each === (fields.type ?? "LeastAllocated"));
-  if (!type) problems.add(`${path}.type`, `expected ${strategies.join(", ")}`);
-  const resources = parseResources(problems, fields.resources, `${path}.resources`);
-  const at = `${path}.requestedToCapacityRatio`;
-  const ratio = problems.fields(fields.requestedToCapacityRatio, at, ["shape"]);
-  const shape = parseShape(problems, ratio.shape, `${at}.shape`);
-  if (type === "RequestedToCapacityRatio" && shape.length === 0)
-    problems.add(`${at}.shape`, "at least one point must be specified");
-  return { type: type ?? "LeastAllocated", resources, requestedToCapacityRatio: { shape } };
-}
-
-function parseShape(problems: Problems, value: unknown, path: string): readonly ShapePoint[] {
-  const shape = problems.list(value, path).map((each, index) => {
-    const point = problems.fields(each, `${path}[${index}]`, ["utilization", "score"]);
-    return {
-      utilization: problems.number(point.utilization, `${path}[${index}].utilization`, 0, 100) ?? 0,
-      score: problems.number(point.score, `${path}[${index}].score`, 0, 10) ?? 0,
-    };
-  });
-  if (shape.some((each, index) => index > 0 && each.utilization <= shape[index - 1]!.utilization)) {
-    problems.add(path, "utilization values must be sorted in increasing order");
-  }
-  return shape;
-}
-
-function parseResources(problems: Problems, value: unknown, path: string): readonly WeightedResource[] {
-  const listed = problems.list(value, path).map((each, index) => {
-    const { name, weight } = problems.fields(each, `${path}[${index}]`, ["name", "weight"]);
-    return {
-      name: problems.text(name, `${path}[${index}].name`) ?? "",
-      weight: problems.number(weight, `${path}[${index}].weight`, 1, 100) ?? 1,
-    };
-  });
-  return listed.length > 0 ? listed : defaultProfile.nodeResourcesBalancedAllocation.resources;
-}
-
-/** Reads typed values and collects all validation errors. */
-class Problems {
-  readonly #lines: string[] = [];
-
-  add(path: string, message: string): void {
-    this.#lines.push(`${path}: ${message}`);
-  }
-
-  throwAny(): void {
-    if (this.#lines.length > 0) throw new SchedulerConfigurationError(this.#lines.join("\n"));
-  }
-
-  /** Reads a map that may contain only the `known` keys. Returns an empty object if it is absent. */
-  fields(value: unknown, path: string, known: readonly string[]): Fields {
-    if (value === undefined || value === null) return {};
-    if (typeof value !== "object" || Array.isArray(value)) {
-      this.add(path || "the file", "expected a map");
-      return {};
-    }
-    for (const key of Object.keys(value)) {
-      if (!known.includes(key))
-        this.add(path ? `${path}.${key}` : key, `not supported here; known are ${known.join(", ")}`);
-    }
-    return value as Fields;
-  }
-
-  list(value: unknown, path: string): readonly unknown[] {
-    if (value === undefined || value === null) return [];
-    if (Array.isArray(value)) return value;
-    this.add(path, "expected a list");
-    return [];
-  }
-
-  text(value: unknown, path: string): string | undefined {
-    if (value === undefined || typeof value === "string") return value;
-    this.add(path, "expected text");
-    return undefined;
-  }
-
-  number(value: unknown, path: string, min: number, max: number): number | undefined {
-    if (value === undefined) return undefined;
-    if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
-    this.add(path, `expected a whole number from ${min} to ${max}`);
-    return undefined;
-  }
-
-  plugin(value: unknown, path: string): readonly PluginName[] {
-    const found = pluginNames.filter((each) => each === value);
-    if (found.length === 0) this.add(path, `no plugin ${JSON.stringify(value)}; there are ${pluginNames.join(", ")}`);
-    return found;
-  }
+  let profile: Profile = { ...base, schedulerName: fields.schedulerName, filters, weights };
+  for (const { args } of fields.pluginConfig) profile = { ...profile, ...args };
+  return withPercentage(profile, fields.percentageOfNodesToScore);
 }

@@ -1,6 +1,6 @@
 /**
  * Validates data from other nodes, disk and child processes against valibot schemas (decision 0169). This is a separate
- * entry point, so that the shim and the dashboard do not load valibot.
+ * entry point, so that the shim does not load valibot.
  *
  * These functions return their input, not a copy. Unknown fields are therefore preserved, and a record re-encodes to
  * the bytes that it was read from. Schema transformations and defaults have no effect.
