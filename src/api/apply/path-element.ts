@@ -6,7 +6,7 @@
  *   v:"x"           the element of a set that has this value
  */
 import { Cache } from "#lib/cache/index.ts";
-import { compareNumbers, isNumeric, parseJson } from "#lib/base/index.ts";
+import { compare, compareNumbers, isNumeric, parseJson } from "#lib/base/index.ts";
 
 export type PathElement = string;
 
@@ -39,9 +39,7 @@ export function readElement(text: string): PathElement | undefined {
 }
 
 const sortedKeys = (keys: Record<string, unknown>): Record<string, unknown> =>
-  Object.fromEntries(Object.entries(keys).sort(([a], [b]) => compareText(a, b)));
-
-const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+  Object.fromEntries(Object.entries(keys).sort(([a], [b]) => compare(a, b)));
 
 /** Sorts fields first, then elements by key, then elements by value. */
 export function sortElements(elements: readonly PathElement[]): readonly PathElement[] {
@@ -55,7 +53,7 @@ function compareElements(a: PathElement, b: PathElement): number {
   const left = a[0]!;
   const right = b[0]!;
   if (left !== right) return "fkv".indexOf(left) - "fkv".indexOf(right);
-  if (left === "f") return compareText(a, b);
+  if (left === "f") return compare(a, b);
   return left === "k" ? compareEntries(entriesOf(a), entriesOf(b)) : compareValues(valueOf(a), valueOf(b));
 }
 
@@ -78,7 +76,7 @@ const typeOrder = ["number", "bigint", "string", "boolean", "object"];
 function compareValues(a: unknown, b: unknown): number {
   if (isNumeric(a) && isNumeric(b)) return compareNumbers(a, b);
   if (typeof a !== typeof b) return typeOrder.indexOf(typeof a) - typeOrder.indexOf(typeof b);
-  if (typeof a === "string") return compareText(a, b as string);
+  if (typeof a === "string") return compare(a, b as string);
   if (typeof a === "boolean") return Number(a) - Number(b);
   return compareEntries(Object.entries(a ?? {}), Object.entries(b ?? {}));
 }
@@ -88,7 +86,7 @@ function compareEntries(a: Entries, b: Entries): number {
     const mine = a[at]!;
     const other = b[at];
     if (other === undefined) return 1;
-    const order = compareText(mine[0], other[0]) || compareValues(mine[1], other[1]);
+    const order = compare(mine[0], other[0]) || compareValues(mine[1], other[1]);
     if (order !== 0) return order;
   }
   return a.length - b.length;

@@ -3,7 +3,7 @@
  * encoded object. The result has the same form as parsed JSON, and read-object.ts normalizes both.
  */
 import { FIXED64, LENGTH, WireReader } from "#lib/protobuf/index.ts";
-import { formatDurationNanos, parseJson } from "#lib/base/index.ts";
+import { errorMessage, formatDurationNanos, parseJson } from "#lib/base/index.ts";
 import type { EitherType, Field, ListType, ScalarType, StructType, Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";
@@ -294,6 +294,6 @@ function jsonOf(bytes: Uint8Array): unknown {
   try {
     return parseJson(new TextDecoder().decode(bytes));
   } catch (error) {
-    throw new DecodeError(`json: ${error instanceof Error ? error.message : String(error)}`);
+    throw new DecodeError(`json: ${errorMessage(error)}`);
   }
 }

@@ -2,6 +2,7 @@
  * API errors: one constructor per reason, and `isReason` to test for one. Reasons, codes and messages match upstream
  * (API conventions, "Response Status Kind"), because kubectl and client-go depend on them.
  */
+import { errorMessage } from "#lib/base/index.ts";
 import type { Status, StatusCause } from "../types/meta.v1.ts";
 
 export type StatusReason =
@@ -255,7 +256,7 @@ export const tooManyRequests = (
     details: { retryAfterSeconds, ...(causes.length > 0 ? { causes: [...causes] } : {}) },
   });
 export const internalError = (cause: unknown): ApiError =>
-  failure(500, "InternalError", `Internal error occurred: ${cause instanceof Error ? cause.message : String(cause)}`, {
+  failure(500, "InternalError", `Internal error occurred: ${errorMessage(cause)}`, {
     cause,
   });
 export const serviceUnavailable = (message: string): ApiError => failure(503, "ServiceUnavailable", message);

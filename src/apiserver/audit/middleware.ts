@@ -9,7 +9,7 @@
 import { ApiError, internalError } from "#api/index.ts";
 import { credentialIdExtra } from "#api/kubun/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
-import type { Clock } from "#lib/base/index.ts";
+import { type Clock, errorMessage } from "#lib/base/index.ts";
 import type { Handler, RequestContext } from "../context.ts";
 import { remoteAddressOf } from "../remote-address.ts";
 import { isLongRunning } from "../request-info.ts";
@@ -157,7 +157,7 @@ const ordinaryCodes: ReadonlySet<number> = new Set([404, 409, 410, 429]);
 const certificateAnnotation = "authentication.kubun.dev/certificate";
 
 function panicStatus(error: unknown): Partial<Status> {
-  const message = `APIServer panic'd: ${error instanceof Error ? error.message : String(error)}`;
+  const message = `APIServer panic'd: ${errorMessage(error)}`;
   return { status: "Failure", message, reason: "InternalError", code: 500 };
 }
 

@@ -3,6 +3,7 @@ import { unknownPath } from "#api/index.ts";
 import { clusterIdHeader } from "#api/kubun/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 
 export interface HealthCheck {
@@ -151,7 +152,7 @@ export async function problemOf(check: Pick<HealthCheck, "check">, endpoint?: En
   try {
     return await check.check(endpoint);
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return errorMessage(error);
   }
 }
 

@@ -2,7 +2,7 @@
  * Loads the transformers of an EncryptionConfiguration. With `reloads`, the file is reread every ten seconds. An
  * invalid file is logged and changes nothing.
  */
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, repeat, type World } from "#lib/base/index.ts";
 import type { KmsTransformer } from "./kms/kms-transformer.ts";
 import type { TransformerRule } from "./resource-transformers.ts";
 
@@ -79,7 +79,7 @@ export class EncryptionSettings {
       this.#world.log.info("reloaded the encryption configuration");
     } catch (error) {
       this.reloads.failure += 1;
-      const problem = error instanceof Error ? error.message : String(error);
+      const problem = errorMessage(error);
       if (problem !== this.#problem) {
         this.#world.log.error("failed to reload the encryption configuration, keeping the previous one", { error });
       }

@@ -3,12 +3,13 @@
  * values. The marker starts like an encrypted value, so it is never mistaken for an object.
  */
 import { type ApiError, internalError } from "#api/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { bytesOf, startsWith } from "./transformer.ts";
 
 const prefix = bytesOf("k8s:enc:unreadable:");
 
 export function unreadableValue(error: unknown): Uint8Array {
-  return bytesOf(`k8s:enc:unreadable:${error instanceof Error ? error.message : String(error)}`);
+  return bytesOf(`k8s:enc:unreadable:${errorMessage(error)}`);
 }
 
 export const isUnreadable = (value: Uint8Array): boolean => value[0] === prefix[0] && startsWith(value, prefix);

@@ -4,6 +4,7 @@
  */
 import { chmodSync, rmSync } from "node:fs";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { rotationMethods } from "./credential-rotation.ts";
 import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
 import { type AdministeredNode, adminMethods, stillStarting } from "./methods.ts";
@@ -37,7 +38,7 @@ const handlerOf =
       const answer = await method(node, adminRequestFormat.unpack(new Uint8Array(await request.arrayBuffer())));
       return new Response(adminAnswerFormat.pack(answer));
     } catch (error) {
-      return new Response(error instanceof Error ? error.message : String(error), { status: 500 });
+      return new Response(errorMessage(error), { status: 500 });
     }
   };
 

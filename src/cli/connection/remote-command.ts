@@ -1,6 +1,7 @@
 /** The protocol v5.channel.k8s.io over a WebSocket: the first byte of each message is the channel. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io, ScreenSize } from "../terminal/io.ts";
 import type { Session } from "./session.ts";
@@ -76,12 +77,7 @@ async function receive(io: Io, messages: AsyncIterable<Uint8Array>): Promise<num
   return exitCode;
 }
 
-function concat(id: number, bytes: Uint8Array): Uint8Array {
-  const message = new Uint8Array(bytes.length + 1);
-  message[0] = id;
-  message.set(bytes, 1);
-  return message;
-}
+const concat = (id: number, bytes: Uint8Array) => concatBytes([Uint8Array.of(id), bytes]);
 
 function readExit(io: Io, text: string): number {
   const status = JSON.parse(text) as Status;

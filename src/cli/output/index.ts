@@ -2,4 +2,4 @@
 export { dryRunNote, formatData, formatList, isDataFormat, nameOf } from "./format.ts";
 export { LinePrefixer } from "./lines.ts";
 export { formatTable } from "./table.ts";
-export { asTyped, oneLine, paragraph, paragraphWithCommand, shellWord } from "./text.ts";
+export { asTyped, oneLine, paragraph, paragraphWithCommand } from "./text.ts";

@@ -1,4 +1,5 @@
 /** Wraps and sanitizes prose for a terminal. */
+import { shellWord } from "#lib/base/index.ts";
 
 const columns = 100;
 
@@ -31,9 +32,4 @@ export function asTyped(command: string): string {
   const path = /^[^/].*\/agent$/.test(process.argv0) ? shellWord(process.argv0) : "agent";
   const program = process.env["SUDO_USER"] ? `sudo ${path}` : path;
   return command.replace(/(?<=^|\| )agent(?= )/g, () => program);
-}
-
-/** Quotes a word for a shell. */
-export function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,5 +1,5 @@
 /** Store clients that use the etcd API. Each rotates through the servers and records its requests and responses. */
-import { sleep, type World } from "#lib/base/index.ts";
+import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import type { EtcdStorage } from "#store/etcd/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import type { Compare, StorageEvent } from "#store/mvcc/index.ts";
@@ -127,7 +127,7 @@ export class StoreClients {
       if (asked.type === "txn") this.#acknowledged();
     } catch (error) {
       const type = error instanceof StorageError && refusals.has(error.type) ? "refused" : "unknown";
-      operation.answer = { type, why: error instanceof Error ? error.message : String(error) };
+      operation.answer = { type, why: errorMessage(error) };
       if (type === "refused") operation.returnedMs = clock.monotonicMs();
     }
     return operation.answer;

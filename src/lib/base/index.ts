@@ -19,6 +19,7 @@ export type { KeepRunning, Running } from "./concurrency/keep-running.ts";
 export { KeyedLock } from "./concurrency/keyed-lock.ts";
 export { repeat } from "./concurrency/repeat.ts";
 export { Semaphore } from "./concurrency/semaphore.ts";
+export { shellQuote, shellWord } from "./shell-word.ts";
 export { sleep, untilAborted, within } from "./concurrency/sleep.ts";
 export { formatBinaryBytes, formatBytes } from "./encoding/byte-size.ts";
 export { concatBytes } from "./encoding/bytes.ts";
@@ -47,6 +48,7 @@ export {
 export { linesOf } from "./encoding/lines.ts";
 export { unverifiedClaims } from "./encoding/unverified-claims.ts";
 export { Connections, ConnectionsByAddress, type ConnectionUsage } from "./limits/connections.ts";
+export { compare } from "./compare.ts";
 export { Counts } from "./limits/counts.ts";
 export { largestClient, networkOfClient } from "./limits/largest-client.ts";
 export { type CredentialState, OpenStreams, type StreamCredential } from "./limits/open-streams.ts";

@@ -367,5 +367,5 @@ function explain(error: unknown, address: string, port: number): string {
   if (code === "EADDRINUSE" || errorMessage(error).endsWith("EADDRINUSE"))
     return `another process serves DNS on ${where}; make it listen only on its own addresses, for example with "bind-interfaces" for dnsmasq`;
   if (code === "EACCES") return `cannot listen on ${where}: ports below 1024 need root`;
-  return `cannot serve DNS on ${where}: ${error instanceof Error ? error.message : String(error)}`;
+  return `cannot serve DNS on ${where}: ${errorMessage(error)}`;
 }

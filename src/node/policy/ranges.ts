@@ -1,5 +1,5 @@
 /** Sets of numbers represented as ranges, for IP blocks and ports. */
-import { type Cidr, cidrSize, networkOf } from "#lib/base/index.ts";
+import { type Cidr, cidrSize, compare, networkOf } from "#lib/base/index.ts";
 import { protocolNumbers, type Protocol } from "./protocol.ts";
 
 /** Inclusive at both ends. */
@@ -41,5 +41,3 @@ export function portRange(protocol: Protocol, first: number, last: number): Rang
   const base = BigInt(protocolNumbers[protocol]) << 16n;
   return { first: base | BigInt(first), last: base | BigInt(last) };
 }
-
-const compare = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0);

@@ -8,7 +8,7 @@
  *    └──backoff───┘ file or store fails
  * ```
  */
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { backoffMs } from "#lib/base/index.ts";
 import {
   HistoryError,
@@ -289,7 +289,7 @@ export class HistoryRecorder implements History {
   /** Drops the queue and reopens the file with backoff. Missed changes are then reread from the store. */
   #fail(error: unknown): void {
     if (this.#isClosed) return;
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     if (this.#unavailableReason !== why)
       this.#world.log.warn("failed to write the object history; retrying", { error });
     this.#unavailableReason = why;

@@ -73,8 +73,6 @@ export const hostPathId = (nodeName: string, path: string): string => `${nodeNam
 /**
  * Shell-quotes a path or an ID for a command that we suggest to the user. Paths come from tenants' pods and are untrusted.
  */
-export const shellWord = (id: string): string => (/^[\w./:@-]+$/.test(id) ? id : `'${id.replaceAll("'", `'\\''`)}'`);
-
 /** Parses `NODE:/PATH`. The node may be `*`. Returns undefined for any other text, such as an NFS share. */
 export function parseHostPathId(id: string): { readonly nodeName: string; readonly path: string } | undefined {
   const [, nodeName, path] = /^([a-z0-9.-]+|\*):(\/(?!\/).*)$/s.exec(id) ?? [];

@@ -9,7 +9,7 @@
  *
  * Intervals and limits match upstream.
  */
-import { repeat, type World } from "#lib/base/index.ts";
+import { errorMessage, repeat, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
 import { aesGcm, type Cipher, newKey, seededGcm } from "../ciphers.ts";
@@ -158,7 +158,7 @@ export class KmsTransformer implements Transformer {
         .then(
           (source) => (type === dekSourceTypes.seed ? seededGcm(source) : aesGcm(source)),
           (cause: unknown) => {
-            throw new Error(`failed to decrypt DEK, error: ${messageOf(cause)}`, { cause });
+            throw new Error(`failed to decrypt DEK, error: ${errorMessage(cause)}`, { cause });
           },
         )
         .finally(() => this.#requests.delete(name));
@@ -181,7 +181,7 @@ export class KmsTransformer implements Transformer {
       else await this.#newSeed(expiresMs);
       this.#problem = undefined;
     } catch (error) {
-      this.#problem = messageOf(error);
+      this.#problem = errorMessage(error);
     }
     if (this.#problem !== undefined && this.#problem !== before) {
       log.warn("KMS provider is unhealthy", { name: this.#name, problem: this.#problem });
@@ -209,5 +209,3 @@ export class KmsTransformer implements Transformer {
     if (isChange) this.#onKeyChange();
   }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -4,7 +4,7 @@
  */
 import { familiesOf, semanticallyEqual } from "#api/index.ts";
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset, Pod, Service } from "#api/types/core.v1.ts";
-import { familyOf } from "#lib/base/index.ts";
+import { compare, familyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
@@ -103,8 +103,4 @@ function addressOf(service: Service, pod: Pod): EndpointAddress {
     ...(nodeName ? { nodeName } : {}),
     targetRef: { kind: "Pod", namespace, name, uid },
   };
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

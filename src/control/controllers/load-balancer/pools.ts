@@ -1,6 +1,15 @@
 /** Validates address pools and allocates their addresses to Services. Pure. */
 import type { AddressPool } from "#api/index.ts";
-import { cidrSize, formatIp, type IpAddress, type IpFamily, networkOf, parseCidr, parseIp } from "#lib/base/index.ts";
+import {
+  cidrSize,
+  compare,
+  formatIp,
+  type IpAddress,
+  type IpFamily,
+  networkOf,
+  parseCidr,
+  parseIp,
+} from "#lib/base/index.ts";
 
 export interface AddressRange {
   readonly family: IpFamily;
@@ -151,5 +160,3 @@ function byAge(a: AddressPool, b: AddressPool): number {
   const second = b.metadata;
   return compare(first.creationTimestamp ?? "", second.creationTimestamp ?? "") || compare(first.name!, second.name!);
 }
-
-const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

@@ -1,5 +1,5 @@
 /** Resolves conflicts between Services that want the same port on the nodes. Pure. */
-import { isLoopbackIp } from "#lib/base/index.ts";
+import { compare, isLoopbackIp } from "#lib/base/index.ts";
 import type { Pod, ServicePort } from "#api/types/core.v1.ts";
 
 export interface PortClaim {
@@ -66,5 +66,3 @@ export function hostPortsOf({ spec, status }: Pod): string[] {
       port && !isLoopbackIp(hostIP) ? [textOf({ port, protocol })] : [],
     );
 }
-
-const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

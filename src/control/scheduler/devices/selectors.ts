@@ -2,6 +2,7 @@
 import type { DeviceSelector } from "#api/types/resource.v1.ts";
 import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructValue } from "#api/cel/index.ts";
 import { Cache } from "#lib/cache/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import type { PooledDevice } from "./pools.ts";
 
 /** Limits one evaluation to about 0.1 s. Admission has already rejected selectors that could cost more. */
@@ -55,6 +56,6 @@ function evaluateOn(expression: string, device: StructValue): SelectorResult {
     const value = evaluate(program, { device }, new Budget(stepsMax));
     return typeof value === "boolean" ? value : "CEL result is not a bool";
   } catch (error) {
-    return `CEL runtime error: ${error instanceof Error ? error.message : String(error)}`;
+    return `CEL runtime error: ${errorMessage(error)}`;
   }
 }

@@ -73,8 +73,6 @@ export function newBackupRule(spec: BackupRule["spec"]): BackupRule {
   return { apiVersion: "kubun.dev/v1alpha1", kind: "BackupRule", metadata: { name }, spec };
 }
 
-export { shellWord } from "#api/index.ts";
-
 export const claimOfVolume = ({ spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
 

@@ -2,7 +2,7 @@
 import type { Client } from "#api/client/index.ts";
 import { UsageError } from "#cli/index.ts";
 import { formatTable, oneLine } from "#cli/output/index.ts";
-import { shellWord } from "../api/backup-sources.ts";
+import { shellWord } from "#lib/base/index.ts";
 import { endedBackups } from "../api/backups.ts";
 import { type Backup, backups, type BackupSchedule, type SkippedSource } from "../api/kinds/backup.ts";
 

@@ -5,9 +5,8 @@
 import { dirname } from "node:path/posix";
 import { type Client, ifFound, isOffline, type ResourceReference } from "#api/client/index.ts";
 import { fnv1a32, type KubeObject, parseHostPathId, type PathInspection, pathsOverlap } from "#api/index.ts";
-import { errorMessage, KeyedLock, untilAborted } from "#lib/base/index.ts";
+import { errorMessage, KeyedLock, shellWord, untilAborted } from "#lib/base/index.ts";
 import { holdsNoData, innerStageName, type KubeletHost, type KubeletParts } from "#node/kubelet/public.ts";
-import { shellWord } from "../api/backup-sources.ts";
 import {
   hasRestoreEnded,
   type HostPathJob,

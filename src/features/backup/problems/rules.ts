@@ -10,7 +10,7 @@ import {
 } from "#api/index.ts";
 import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
 import { described, type RuleContext } from "#api/problems/index.ts";
-import { shellWord } from "../api/backup-sources.ts";
+import { shellWord } from "#lib/base/index.ts";
 import {
   backupSecretNamespace,
   failoverAfterMs,

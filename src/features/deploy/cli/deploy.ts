@@ -14,11 +14,11 @@ import {
   UsageError,
   withProgress,
 } from "#cli/index.ts";
-import { asTyped, dryRunNote, formatList, nameOf, oneLine, shellWord } from "#cli/output/index.ts";
+import { asTyped, dryRunNote, formatList, nameOf, oneLine } from "#cli/output/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { askHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
-import { errorMessage, isLoopbackIp, joinHostPort } from "#lib/base/index.ts";
+import { errorMessage, isLoopbackIp, joinHostPort, shellWord } from "#lib/base/index.ts";
 import { fullName } from "#node/runtime/images/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";

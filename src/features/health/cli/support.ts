@@ -13,8 +13,8 @@ import {
   UsageError,
   withProgress,
 } from "#cli/index.ts";
-import { formatData, shellWord } from "#cli/output/index.ts";
-import { errorMessage, formatBytes, parseJson, Semaphore } from "#lib/base/index.ts";
+import { formatData } from "#cli/output/index.ts";
+import { errorMessage, formatBytes, parseJson, Semaphore, shellWord } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { collectCheckResults } from "./check.ts";

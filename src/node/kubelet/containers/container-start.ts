@@ -5,7 +5,7 @@
  */
 import { containerOptionsOf, imageInspected } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
-import { untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import {
   type ContainerConfig,
   type ContainerStatus,
@@ -167,7 +167,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     reason: string,
     error: unknown,
   ): StartFailure {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     events.container(pod, container, "Warning", "Failed", `Error: ${message}`);
     return { step, reason, message, retryAtMs: world.clock.now() + retryMs };
   }

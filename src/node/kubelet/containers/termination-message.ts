@@ -1,6 +1,7 @@
 /** Reads container termination messages, from the file that the container wrote or from the tail of its log. */
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ContainerStatus, Runtime } from "#node/runtime/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
 import { containersOf, findContainer } from "../pod/pod-spec.ts";
@@ -66,7 +67,7 @@ async function readLogTail(runtime: Runtime, containerId: string): Promise<strin
       text += new TextDecoder().decode(content) + (partial ? "" : "\n");
     }
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return errorMessage(error);
   }
   return text.slice(-logBytesMax);
 }

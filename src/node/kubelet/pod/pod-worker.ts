@@ -18,7 +18,7 @@ import { findCondition, parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
 import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { errorMessage, type Cancel, exactBackoffMs, repeat, sleep, within } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, exactBackoffMs, repeat, sleep, within } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { ContainersPart } from "../containers/containers-part.ts";
@@ -647,7 +647,7 @@ export class PodWorker {
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = errorMessage(error);
       events.pod(pod, "Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${message}`);
       this.#sandboxRetryAtMs = world.clock.now() + retryMs;
     }

@@ -9,7 +9,7 @@
 import * as v from "valibot";
 import { semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { dictionary, opaque, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { type CgroupResources, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -165,7 +165,7 @@ export class PodResize {
       }
       this.#failure = undefined;
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = errorMessage(error);
       if (!this.#failure) this.#event(pod, "ResizeError", message);
       // Keep the first message. A new usage figure on every attempt would cause an API write each time.
       this.#failure = { message, ...this.#failure, retryAtMs: this.#options.world.clock.now() + retryMs };

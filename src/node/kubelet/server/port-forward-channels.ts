@@ -2,7 +2,7 @@
  * Port forwarding over a plain WebSocket, without SPDY, as the Python client uses it. The ports are in the query. The
  * first byte of each message is its channel: `2 × index` for a port's data, and `2 × index + 1` for its errors.
  */
-import type { ByteStream } from "#lib/base/index.ts";
+import { type ByteStream, errorMessage } from "#lib/base/index.ts";
 import type { WebSocketConnection } from "#lib/websocket/index.ts";
 import { sendOnChannel } from "./websocket-client.ts";
 
@@ -79,7 +79,7 @@ class PortConnection {
       this.#writer = target.writable.getWriter();
       return target;
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       await this.#send(
         this.#channel + 1,
         new TextEncoder().encode(`error forwarding port ${this.#port} to pod: ${why}`),

@@ -1,5 +1,5 @@
 /** Port forwarding. Each connection into the pod is a pair of SPDY streams: one for data, one for errors. */
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { createWebSocket, type WebSocketConnection } from "#lib/websocket/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
 import type { SessionOptions, Transport } from "./session.ts";
@@ -99,8 +99,7 @@ async function forward(
   try {
     target = await dial(port);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    const message = `error forwarding port ${port} to pod: failed to connect to localhost:${port} inside the pod: ${why}`;
+    const message = `error forwarding port ${port} to pod: failed to connect to localhost:${port} inside the pod: ${errorMessage(cause)}`;
     await error.write(new TextEncoder().encode(message)).catch(() => undefined);
     await Promise.allSettled([error.end(), data.end()]);
     return;

@@ -2,7 +2,7 @@
  * Connects a process to an exec or attach client, over any transport. It applies backpressure: it reads from one side
  * only after the other has accepted the previous bytes.
  */
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import type { ProcessSession } from "#node/runtime/index.ts";
 
 /** An exec or attach client that has completed its handshake. */
@@ -53,7 +53,7 @@ export function exitStatus(exitCode: number): RemoteCommandStatus {
 export const internalErrorStatus = (error: unknown): RemoteCommandStatus => ({
   metadata: {},
   status: "Failure",
-  message: `Internal error occurred: ${error instanceof Error ? error.message : String(error)}`,
+  message: `Internal error occurred: ${errorMessage(error)}`,
   reason: "InternalError",
   code: 500,
 });

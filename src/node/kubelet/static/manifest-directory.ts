@@ -1,7 +1,7 @@
 /** Reads the static pod manifest directory whenever it changes. */
 import { keyOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, repeat, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { staticPodOf } from "./manifest.ts";
@@ -72,7 +72,7 @@ export class ManifestDirectory {
         const bytes = await host.readFile(`${directory}/${name}`, fileBytesMax);
         pod = bytes && staticPodOf(bytes, nodeName);
       } catch (error) {
-        problems.set(name, error instanceof Error ? error.message : String(error));
+        problems.set(name, errorMessage(error));
       }
       if (!pod) continue;
       byFile.set(name, pod);

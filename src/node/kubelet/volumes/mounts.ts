@@ -109,8 +109,9 @@ async function resolveSubPath(host: KubeletHost, root: ResolvedPath, subPath: st
   try {
     return await host.resolveBelow(root.path, subPath, root.isResolved);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new ContainerConfigError(`failed to prepare subPath for volumeMount: ${why}`, { cause: error });
+    throw new ContainerConfigError(`failed to prepare subPath for volumeMount: ${errorMessage(error)}`, {
+      cause: error,
+    });
   }
 }
 

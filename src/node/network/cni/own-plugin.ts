@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import * as v from "valibot";
 import { makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson } from "#lib/base/schema/index.ts";
+import { shellQuote } from "#lib/base/index.ts";
 import { cniVersions, ownFileName, ownFileText, ownPluginType } from "./config-list.ts";
 import { type CniDirectories, findPlugin } from "./directories.ts";
 import { type AddRequest, pluginSocketOf } from "./entry.ts";
@@ -17,7 +18,7 @@ const scriptHead = '#!/bin/sh\n# Written by kubun. "agent reset" removes it.\n';
 
 /** Installs the plugin, and its configuration unless that exists, because users and other plugins edit it. */
 export function installOwnPlugin(directories: CniDirectories, agentCommand: readonly string[]): void {
-  const command = [...agentCommand, "init", "cni"].map(quote).join(" ");
+  const command = [...agentCommand, "init", "cni"].map(shellQuote).join(" ");
   installFile(join(directories.plugins[0]!, ownPluginType), scriptOf(`exec ${command}`), 0o755);
   const configuration = join(directories.configuration, ownFileName);
   if (!existsSync(configuration)) installFile(configuration, ownFileText, 0o644);
@@ -83,8 +84,6 @@ function scriptOf(add: string): string {
   const versions = JSON.stringify({ cniVersion: cniVersions.at(-1), supportedVersions: cniVersions });
   return `${scriptHead}case "$CNI_COMMAND" in\n  ADD) ${add} ;;\n  VERSION) echo '${versions}' ;;\nesac\n`;
 }
-
-const quote = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
 
 /** Writes atomically, because runtimes reload their configuration on every change. */
 function installFile(path: string, text: string, mode: number): void {

@@ -1,5 +1,5 @@
 /** Selects the dataplane that this host supports. */
-import { cidrsOf, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
+import { cidrsOf, errorMessage, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
 import { isErrno, nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import { IptablesDataplane } from "./iptables.ts";
@@ -97,6 +97,6 @@ export function probeNftables(family: IpFamily): string | undefined {
     if (isErrno(error, "EPROTONOSUPPORT", "EAFNOSUPPORT", "EOPNOTSUPP", "ENOENT")) {
       return `this kernel lacks nf_tables or its NAT chains for ${family} (modules nf_tables, nft_chain_nat)`;
     }
-    return error instanceof Error ? error.message : String(error);
+    return errorMessage(error);
   }
 }

@@ -4,7 +4,7 @@
  * Failed reads, and calls that failed before being sent, are retried on the next endpoint until the timeout. A write
  * that was sent but got no response fails with `OutcomeUnknown` and is never resent.
  */
-import { type Cancel, randomId, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, randomId, type World } from "#lib/base/index.ts";
 import { connectGrpc, RpcError } from "#lib/grpc/index.ts";
 import type { ClientMethod, ClientTls, GrpcConnection, Init } from "#lib/grpc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
@@ -340,8 +340,9 @@ function storageError(type: StorageError["type"], cause: RpcError): StorageError
 }
 
 function outcomeUnknown(cause: unknown): StorageError {
-  const why = cause instanceof Error ? cause.message : String(cause);
-  return new StorageError("OutcomeUnknown", `the write may or may not have happened: ${why}`, { cause });
+  return new StorageError("OutcomeUnknown", `the write may or may not have happened: ${errorMessage(cause)}`, {
+    cause,
+  });
 }
 
 function isWrite(op: Op): boolean {

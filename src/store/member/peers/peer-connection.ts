@@ -11,7 +11,7 @@
  */
 import type { Socket, SocketHandler } from "bun";
 import type { X509Certificate } from "node:crypto";
-import { type Cancel, formats, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, formats, type World } from "#lib/base/index.ts";
 import { isIssuedBy, SocketWriter } from "#lib/socket/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
 import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
@@ -115,7 +115,7 @@ export class PeerConnection {
 
   static dial(address: string, tls: PeerTls, options: PeerConnectionOptions): PeerConnection {
     const connection = new PeerConnection(options);
-    connect(address, tls, connection).catch((error: unknown) => connection.lost(messageOf(error)));
+    connect(address, tls, connection).catch((error: unknown) => connection.lost(errorMessage(error)));
     return connection;
   }
 
@@ -229,7 +229,7 @@ export class PeerConnection {
       this.#reader.push(bytes);
     } catch (error) {
       // Only authenticated members get here, so this is a bug or a newer version. Drop the connection and continue.
-      this.fail(`the peer sent an invalid frame: ${messageOf(error)}`);
+      this.fail(`the peer sent an invalid frame: ${errorMessage(error)}`);
     }
   }
 
@@ -345,8 +345,4 @@ async function connect(address: string, { ca, cert, key }: PeerTls, data: PeerCo
     tls: { ca, cert, key, serverName, rejectUnauthorized: true },
     socket: peerSocketHandler,
   });
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

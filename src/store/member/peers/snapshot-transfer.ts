@@ -6,6 +6,7 @@
  * chunk … chunk end ─►      ◄─ credit … credit, then taken or refused
  * ```
  */
+import { errorMessage } from "#lib/base/index.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 import { peerFrameMaxBytes } from "./peer-frame.ts";
 
@@ -69,7 +70,7 @@ export class OutgoingSnapshot {
       }
       if (!this.#isOver) this.#sink.send("end", noBytes);
     } catch (error) {
-      this.#settle(`the snapshot cannot be read: ${messageOf(error)}`, error);
+      this.#settle(`the snapshot cannot be read: ${errorMessage(error)}`, error);
       this.#sink.fail("the snapshot cannot be read");
     }
   }
@@ -97,7 +98,7 @@ export class IncomingSnapshot {
     use(this.#read()).then(
       () => this.#answer("taken", noBytes),
       (error: unknown) =>
-        this.#answer("refused", new TextEncoder().encode(messageOf(error)).subarray(0, reasonMaxBytes)),
+        this.#answer("refused", new TextEncoder().encode(errorMessage(error)).subarray(0, reasonMaxBytes)),
     );
   }
 
@@ -149,8 +150,4 @@ function fromNumber(value: number): Uint8Array {
 
 function toNumber(bytes: Uint8Array): number {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(0, true);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,6 @@
 /** Helpers for providers: join arguments, shell scripts that start and stop an agent, and running commands. */
 import { ProgramError, runProgram } from "#lib/base/io.ts";
+import { shellQuote } from "#lib/base/index.ts";
 import type { PoolMachine } from "../facts.ts";
 
 export interface ProviderSettings {
@@ -23,8 +24,7 @@ export function joinArguments({ server }: ProviderSettings, { pool, machine }: P
   return ["join", server, "--role", "worker", "--node-name", machine.name, ...taints];
 }
 
-export const quote = (words: readonly string[]): string =>
-  words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" ");
+export const quote = (words: readonly string[]): string => words.map(shellQuote).join(" ");
 
 /**
  * An agent that runs in the background on a machine. `agent` is its command, and `folder` holds its data, log and PID

@@ -21,12 +21,12 @@ import {
   isInFuture,
   repositoryHostOf,
   type SavedVolume,
-  shellWord,
   snapshotContents,
   tagOf,
   targetOnNode,
 } from "#features/backup/api/index.ts";
 import { openLocation, readClusterSnapshot, writeFileDurably } from "#store/cluster-snapshot/index.ts";
+import { shellWord } from "#lib/base/index.ts";
 import { stateFiles, writePendingRestore } from "../../app/pending-restore.ts";
 import { describeSkipped } from "../backups.ts";
 import { isEarly, openSource, type SourceOptions } from "../source.ts";

@@ -12,7 +12,7 @@ import {
 } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
-import { isWithin } from "#lib/base/index.ts";
+import { isWithin, shellWord } from "#lib/base/index.ts";
 import {
   type BackupRule,
   backupRules,
@@ -21,7 +21,6 @@ import {
   findBackupSources,
   newBackupRule,
   nfsShareId,
-  shellWord,
 } from "../../api/index.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;

@@ -11,12 +11,12 @@ import {
 } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { shellWord } from "#lib/base/index.ts";
 import {
   type BackupSource,
   claimOfVolume,
   findBackupSources,
   nfsShareId,
-  shellWord,
   type SourceFacts,
 } from "../../api/backup-sources.ts";
 import {

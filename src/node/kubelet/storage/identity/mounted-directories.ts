@@ -4,9 +4,9 @@
  */
 import { relative, resolve } from "node:path/posix";
 import * as v from "valibot";
-import { pathsOverlap, shellWord } from "#api/index.ts";
+import { pathsOverlap } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { isWithin } from "#lib/base/index.ts";
+import { isWithin, shellWord } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletBase } from "../../base.ts";
 import type { FileId, PathFileSystem } from "../storage-host.ts";

@@ -1,5 +1,6 @@
-import { hostPathId, shellWord } from "#api/index.ts";
+import { hostPathId } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
+import { shellWord } from "#lib/base/index.ts";
 
 export interface PathProblem extends ComponentProblem {
   readonly detail: string;

@@ -4,6 +4,7 @@
  */
 import type { DeviceClass } from "#api/types/resource.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { compare } from "#lib/base/index.ts";
 import { aggregateRequests, isHugePages, isNativeResource } from "./resources.ts";
 
 /** The resource name of a DeviceClass without `extendedResourceName` has this prefix. */
@@ -36,5 +37,3 @@ export function classOfResource(name: string, classes: Iterable<DeviceClass>): D
     age(a) === age(b) ? compare(a.metadata.name!, b.metadata.name!) : compare(age(b), age(a)),
   )[0];
 }
-
-const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
