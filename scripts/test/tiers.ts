@@ -3,7 +3,7 @@ import type { Download } from "./downloads.ts";
 import { importsAny } from "./imports.ts";
 
 /**
- * A file's tier follows from the risk that it guards, never from its cost (decision 0194).
+ * A file's tier follows from the risk that it guards, never from its cost (decision 0083).
  *
  * - `unit`: tests beside the code that need neither root nor tools.
  * - `default`: `unit`, and a test for each way to lose data or gain access, and for each promise of the README.

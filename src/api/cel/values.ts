@@ -80,7 +80,7 @@ export const charactersPerStep = 10;
 
 /**
  * Limits an evaluation in two ways. Cost is upstream's measure, which determines what a cluster accepts. Steps measure
- * the work actually done here, and bound time and memory where cost does not (decision 0120).
+ * the work actually done here, and bound time and memory where cost does not (decision 0021).
  */
 export class Budget {
   #left: number;

@@ -1,4 +1,4 @@
-/** Rejects rules that could take too long on the largest object that their schema allows (decision 0120). */
+/** Rejects rules that could take too long on the largest object that their schema allows (decision 0021). */
 import { estimateCost } from "#api/cel/index.ts";
 import { type FieldError, forbiddenField } from "#api/index.ts";
 import { celTypeOf } from "../cel-type.ts";

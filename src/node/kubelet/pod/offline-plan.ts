@@ -1,4 +1,4 @@
-/** Decides which pods the kubelet runs from its offline cache. Pure. See decision 0131 for the reasoning. */
+/** Decides which pods the kubelet runs from its offline cache. Pure. See decision 0130 for the reasoning. */
 import { controllerOf, fenceAfterMs, isLocalVolume, isPinned } from "#api/index.ts";
 import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";

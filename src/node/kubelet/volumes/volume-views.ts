@@ -1,6 +1,6 @@
 /**
  * Exposes pod volumes at upstream's paths under the driver directory, where backup agents such as Velero expect them
- * (decision 0124). Such a "view" is a bind mount, or a symlink to a device. Containers do not use the views, so pods
+ * (decision 0062). Such a "view" is a bind mount, or a symlink to a device. Containers do not use the views, so pods
  * also run without them.
  */
 import type { ComponentProblem } from "#api/problems/index.ts";

@@ -1,4 +1,4 @@
-/** Reads DER (X.690): elements with tag, length and content. Only what certificates and their requests need. */
+/** Reads DER (X.690): elements with tag, length and content. Decision 0211 explains why it is not a library. */
 export interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
