@@ -2,86 +2,62 @@
  * Draws kubun's lead as an SVG bar chart on a logarithmic scale. A bar that points left means that kubun is behind. A
  * line shows the range across rounds, and a ring marks the baseline server's lead. Pure.
  */
-import { type Comparison, formatNumber, formatValue, type Result, resultsOf } from "./report.ts";
+import * as Plot from "@observablehq/plot";
+import { parseHTML } from "linkedom";
+import { type Comparison, formatNumber, formatValue, resultsOf } from "./report.ts";
 
-const width = 900;
-const rowHeight = 24;
-const top = 76;
-const columns = { title: 16, kubun: 420, upstream: 520, barsFrom: 545, barsTo: 845 };
-const colors = { ahead: "#2f81f7", behind: "#d1242f", text: "#1f2328", faint: "#656d76", grid: "#d8dee4" };
-const ticks = [0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100];
+const colors = { ahead: "#2f81f7", behind: "#d1242f", text: "#1f2328", faint: "#656d76" };
+const heading = "kubun compared with upstream Kubernetes: how many times faster or smaller";
+const legend =
+  "Lines span the worst to the best round. Rings mark the baseline: an ideal server that only handles TLS and syncs to disk.";
 
 export function drawChart(comparison: Comparison): string {
-  const results = resultsOf(comparison).filter(({ isInChart }) => isInChart);
-  const leads = results.flatMap((each) => [each.lead.least, each.lead.most, baselineLeadOf(each) ?? 1]);
-  const least = ticks.findLast((tick) => tick <= Math.min(1, ...leads)) ?? ticks[0]!;
-  const most = ticks.find((tick) => tick >= Math.max(2, ...leads)) ?? ticks.at(-1)!;
-  const xOf = (lead: number) => {
-    const share = Math.log(Math.min(most, Math.max(least, lead)) / least) / Math.log(most / least);
-    return Math.round(columns.barsFrom + share * (columns.barsTo - columns.barsFrom));
+  const rows = resultsOf(comparison)
+    .filter(({ isInChart }) => isInChart)
+    .map(({ title, unit, values, lead, share }) => ({
+      title,
+      ...lead,
+      baseline: share && lead.median / share,
+      kubun: formatValue(values.kubun.median, unit.replace(" of a core", "")),
+      upstream: formatValue(values.upstream.median, unit.replace(" of a core", "")),
+      label: `${formatNumber(lead.median)}×`,
+      color: lead.median < 1 ? colors.behind : colors.ahead,
+    }));
+  const margins = {
+    marginTop: 76,
+    marginRight: 55,
+    marginBottom: 20 + comparison.conditions.length * 18,
+    marginLeft: 545,
   };
-  const bottom = top + results.length * rowHeight;
-  const height = bottom + 20 + comparison.conditions.length * 18;
-  const grid = ticks
-    .filter((tick) => tick >= least && tick <= most)
-    .flatMap((tick) => [
-      `<path d="M${xOf(tick)} ${top}V${bottom}" stroke="${tick === 1 ? colors.faint : colors.grid}"/>`,
-      text(xOf(tick), top - 8, `${tick}×`, `text-anchor="middle" fill="${colors.faint}"`),
-    ]);
-  return [
-    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" font-family="sans-serif" font-size="13" fill="${colors.text}">`,
-    `<rect width="${width}" height="${height}" rx="6" fill="#fff"/>`,
-    text(
-      columns.title,
-      30,
-      "kubun compared with upstream Kubernetes: how many times faster or smaller",
-      'font-size="17" font-weight="bold"',
-    ),
-    text(
-      columns.title,
-      50,
-      "Lines span the worst to the best round. Rings mark the baseline: an ideal server that only handles TLS and syncs to disk.",
-      `font-size="11" fill="${colors.faint}"`,
-    ),
-    text(columns.kubun, top - 8, "kubun", 'text-anchor="end" font-weight="bold"'),
-    text(columns.upstream, top - 8, "upstream", 'text-anchor="end" font-weight="bold"'),
-    ...grid,
-    ...results.flatMap((result, index) => drawRow(result, top + index * rowHeight, xOf)),
-    ...comparison.conditions.map((line, index) =>
-      text(columns.title, bottom + 24 + index * 18, line, `font-size="11" fill="${colors.faint}"`),
-    ),
-    "</svg>\n",
-  ].join("\n");
-}
-
-const baselineLeadOf = ({ lead, share }: Result): number | undefined => share && lead.median / share;
-
-function drawRow(result: Result, y: number, xOf: (lead: number) => number): readonly string[] {
-  const {
-    title,
-    unit,
-    values,
-    lead: { median: lead, least, most },
-  } = result;
-  const baselineLead = baselineLeadOf(result);
-  const left = xOf(Math.min(1, lead));
-  const right = xOf(Math.max(1, lead));
-  const textY = y + 17;
-  const short = (value: number) => formatValue(value, unit.replace(" of a core", ""));
-  return [
-    text(columns.title, textY, title),
-    text(columns.kubun, textY, short(values.kubun.median), 'text-anchor="end"'),
-    text(columns.upstream, textY, short(values.upstream.median), 'text-anchor="end"'),
-    `<rect x="${left}" y="${y + 5}" width="${right - left}" height="15" fill="${lead < 1 ? colors.behind : colors.ahead}"/>`,
-    `<path d="M${xOf(least)} ${y + 12.5}H${xOf(most)}" stroke="${colors.text}"/>`,
-    ...(baselineLead
-      ? [`<circle cx="${xOf(baselineLead)}" cy="${y + 12.5}" r="4" fill="#fff" stroke="${colors.text}"/>`]
-      : []),
-    text(columns.barsTo + 10, textY, `${formatNumber(lead)}×`, 'font-weight="bold"'),
+  const left = { dx: 16 - margins.marginLeft, textAnchor: "start", frameAnchor: "top-left" } as const;
+  const note = { ...left, fontSize: 11, lineHeight: 1.6, fill: colors.faint };
+  const column = (name: string, dx: number) => [
+    Plot.text([name], { frameAnchor: "top-left", dx, dy: -18, textAnchor: "end", fontWeight: "bold" }),
+    Plot.text(rows, { y: "title", text: name, frameAnchor: "left", dx, textAnchor: "end" }),
   ];
-}
-
-function text(x: number, y: number, content: string, attributes = ""): string {
-  const escaped = content.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
-  return `<text x="${x}" y="${y}"${attributes && ` ${attributes}`}>${escaped}</text>`;
+  const svg = Plot.plot({
+    document: parseHTML("<html></html>").document,
+    width: 900,
+    height: margins.marginTop + rows.length * 24 + margins.marginBottom,
+    ...margins,
+    x: { type: "log", axis: "top", label: null, grid: true, ticks: 5, tickFormat: (tick) => `${tick}×` },
+    y: { domain: rows.map(({ title }) => title), axis: null, padding: 0.35 },
+    marks: [
+      Plot.text([heading], { ...left, dy: -60, fontSize: 17, fontWeight: "bold" }),
+      Plot.text([legend], { ...note, dy: -37 }),
+      Plot.text(rows, { ...left, frameAnchor: "left", y: "title", text: "title" }),
+      column("kubun", -125),
+      column("upstream", -25),
+      Plot.ruleX([1], { stroke: colors.faint }),
+      Plot.barX(rows, { y: "title", x1: 1, x2: "median", fill: "color", ariaLabel: "label" }),
+      Plot.ruleY(rows, { y: "title", x1: "least", x2: "most" }),
+      Plot.dot(rows, { y: "title", x: "baseline", r: 4, fill: "#fff", stroke: colors.text }),
+      Plot.text(rows, { y: "title", text: "label", frameAnchor: "right", dx: 48, fontWeight: "bold" }),
+      Plot.text([comparison.conditions.join("\n")], { ...note, frameAnchor: "bottom-left", lineAnchor: "top", dy: 14 }),
+    ],
+  });
+  svg.setAttribute("xmlns", "http://www.w3.org/2000/svg");
+  // The opaque background keeps the chart readable on dark pages.
+  svg.setAttribute("style", `background: #fff; color: ${colors.text}; font-size: 13px`);
+  return `${svg.outerHTML}\n`;
 }

@@ -35,7 +35,8 @@ test("a row meets its goal through its lead or its share of the baseline, unless
 
 test("the chart shows the row in which kubun is behind, and the conditions", () => {
   const chart = drawChart(comparison);
-  expect(chart).toMatch(/width="[1-9]\d*" height="15" fill="#d1242f"\/>\n<path[^>]*>\n<text[^>]*>0\.8×/);
+  expect(chart).toMatch(/<rect(?=[^>]* width="[1-9])(?=[^>]* fill="#d1242f")[^>]* aria-label="0\.8×"/);
+  expect(chart).toContain(">0.8×</text>");
   expect(chart).toContain("R&amp;D's machine");
 });
 
