@@ -86,8 +86,8 @@ describe("restoring a host path", () => {
 
   test("passes on the refusal of a snapshot, and records nothing", async () => {
     const { host, restores, end } = start();
-    end.mockResolvedValue({ refusal: "forged" });
-    expect([await restores.restore(job, signal), host.files.size]).toEqual([{ refusal: "forged" }, 0]);
+    end.mockResolvedValue({ refusal: "is forged" });
+    expect([await restores.restore(job, signal), host.files.size]).toEqual([{ refusal: "the backup is forged" }, 0]);
   });
 
   test("replaces nothing without a complete download", async () => {

@@ -87,7 +87,7 @@ export class HostPathRestores {
         await restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${start.stage}/${fill.inner}`);
         await this.#options.paths.distrust(job.path);
         const end = await host.storage.endHostFill(fill, start.stage);
-        if (typeof end !== "string") return end;
+        if (typeof end !== "string") return { refusal: `the backup ${end.refusal}` };
         outcome = end;
       } finally {
         await host.storage.discardHostFill(start.stage);

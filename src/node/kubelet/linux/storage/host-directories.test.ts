@@ -72,7 +72,7 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
     const outside = testFolder();
     const linkAs = (name: string) => (directory: string) => fs.symlinkSync(outside, join(directory, name));
     expect(await restore(join(root, "a"), { isFile: true }, linkAs("file"))).toEqual({
-      refusal: "the backup holds no file",
+      refusal: "holds no file",
     });
     expect(await restore(join(root, "a"), { mountPoints: ["db/x"] }, linkAs("db"))).toEqual({
       refusal: expect.stringContaining("symbolic link"),

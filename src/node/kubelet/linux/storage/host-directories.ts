@@ -32,7 +32,7 @@ export function inspectHostPaths({ paths, reserved }: HostPathQuery): readonly P
       pathsOverlap(realPath, fs.existsSync(each) ? fs.realpathSync(each) : each),
     );
     if (overlapped !== undefined)
-      return { type: "Unusable", obstacle: `it overlaps ${overlapped}, to which backups write` };
+      return { type: "Unusable", obstacle: `it overlaps ${overlapped}, to which kubun writes` };
     return { type: info.isFile() ? "File" : "Directory" };
   };
   return paths.map((path) => {
@@ -74,7 +74,7 @@ export async function beginHostFill(fill: HostFill, reserves: readonly DiskReser
 
 /**
  * Moves the unpacked files into place. Returns "kept" if files have appeared at the path in the meantime and the
- * restore is not allowed to set them aside.
+ * restore is not allowed to set them aside. A refusal describes the source, without a subject: "holds no file".
  */
 export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
   const { path, inner, isFile, asideSuffix } = fill;
@@ -84,13 +84,12 @@ export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
   const source = isFile ? join(unpacked.path, savedFileName) : join(stage.path, inner);
   // The content comes from a node that may be compromised. A symlink here could point pods at any host path.
   const info = fs.lstatSync(source);
-  if (!(isFile ? info.isFile() : info.isDirectory()))
-    return { refusal: `the backup holds no ${isFile ? "file" : "directory"}` };
+  if (!(isFile ? info.isFile() : info.isDirectory())) return { refusal: `holds no ${isFile ? "file" : "directory"}` };
   const locate = (each: string) => (isWithin(each, real) ? source + each.slice(real.length) : each);
   const linked = fill.mountPoints.find((relative) => !isWithin(tracePath(join(real, relative), locate).realPath, real));
   if (linked !== undefined) {
     return {
-      refusal: `the backup has a symbolic link in place of ${join(path, linked)}, which pods mount; to inspect its files, pass --path`,
+      refusal: `has a symbolic link in place of ${join(path, linked)}, which pods mount; to inspect its files, pass --path`,
     };
   }
   removePrivileges(unpacked.path);

@@ -166,7 +166,7 @@ export function beginFill(
 export function endFill({ path, inner, capacityBytes }: LocalFill): void {
   const filled = `${siblingPath(path, "partial")}/${inner}`;
   // The content comes from another node. A symlink in place of the directory could point pods at any host path.
-  if (!lstatSync(filled).isDirectory()) throw new Error("the backup holds no directory");
+  if (!lstatSync(filled).isDirectory()) throw new Error("the restored volume is not a directory");
   removeHostDevices(filled);
   withDirectory(filled, syncFileSystem);
   renameDurablySync(filled, path);
