@@ -56,10 +56,12 @@ export function testAttacks(
     });
 
     describe.each(Object.entries(groups))("%s", (_, attacks) => {
-      test.each(attacks.map((attack) => [attack[0], attack] as const))("%s", (_what, attack) => carryOut(api, attack));
+      test.each(attacks.map((attack) => [attack[0], attack] as const))("does no harm when it %s", (_what, attack) =>
+        carryOut(api, attack),
+      );
     });
 
-    test("the other tenant has lost nothing", async () => {
+    test("leaves the other tenant's objects unchanged", async () => {
       expect(await stateOf(api, other)).toEqual(before);
     });
   });

@@ -75,7 +75,7 @@ describe("agent dashboard", () => {
     expect(arrived).toEqual([]);
   });
 
-  test("a name that an attacker's DNS leads to 127.0.0.1 gets nothing", async () => {
+  test("a DNS rebinding request is rejected", async () => {
     expect((await send("/api", as(await signIn(), { host: `127.0.0.1.evil.test:${local.port}` }))).status).toBe(400);
     expect(arrived).toEqual([]);
   });
@@ -85,7 +85,7 @@ describe("agent dashboard", () => {
     expect(arrived.map(({ headers }) => headers["authorization"])).toEqual([undefined]);
   });
 
-  test("the API server gets the credentials of the kubeconfig, and no claim of the browser", async () => {
+  test("the API server gets the credentials of the kubeconfig, and no identity from the browser", async () => {
     const answer = await send("//evil.test/api", as(await signIn(), { "impersonate-user": "root", cookie: "a=b" }));
     expect(arrived).toMatchObject([{ headers: { authorization: "Bearer of-kubeconfig" } }]);
     expect(Object.keys(arrived[0]!.headers).filter((name) => /impersonate|cookie/.test(name))).toEqual([]);
@@ -100,7 +100,7 @@ describe("agent dashboard", () => {
     expect(arrived.map(({ path }) => path)).toEqual(["/redirect"]);
   });
 
-  test("a thief who is faster than the owner of a link loses session and terminal when the owner comes", async () => {
+  test("an attacker who uses a sign-in link first loses the session and terminal when the owner opens the link", async () => {
     const code = newCode();
     const stolen = await signIn(code);
     const other = await signIn();
@@ -114,7 +114,7 @@ describe("agent dashboard", () => {
     expect([(await send("/api", as(stolen))).status, (await send("/api", as(other))).status]).toEqual([401, 200]);
   });
 
-  test("a secret ends when its browser signs out, and a link after ten minutes", async () => {
+  test("a session secret is revoked at sign-out, and a link expires after ten minutes", async () => {
     const secret = await signIn();
     await send("/session", { method: "DELETE", ...as(secret) });
     expect((await send("/api", as(secret))).status).toBe(401);

@@ -170,8 +170,8 @@ function withOtherSignature(pem: string): string {
   return new X509Certificate(Buffer.from(AsnConvert.serialize(parsed))).toString();
 }
 
-describe("issuing", () => {
-  test("cannot issue more than it has", async () => {
+describe("issuing credentials", () => {
+  test("a user cannot issue a credential with more permissions than their own", async () => {
     await add("lead", { role: "admin" });
     const lead = as("lead");
     await expect(add("intern", {}, lead)).rejects.toThrow(/^403 .*impersonate/);
@@ -250,7 +250,7 @@ test("the guide's policy confines a CI job to its own images", async () => {
   for (const host of ["kubun.local", "192.0.2.1:6443"]) expect((await push(`${host}/shop/web:1`)).code).toBe(201);
 });
 
-describe("revocation", () => {
+describe("a revoked user", () => {
   test("loses its connections and streams", async () => {
     const pair = await add("jane");
     const namesake = await sign(otherCa, "jane");
@@ -290,7 +290,7 @@ describe("revocation", () => {
     expect(await codeFor(changed)).toBe(401);
   });
 
-  test("by ID spares the user's other credentials and roles", async () => {
+  test("keeps its other credentials and roles if only one credential ID is revoked", async () => {
     const lost = await add("laptop");
     const kept = await add("laptop");
     await revoke(`laptop&id=${lost.id}`);

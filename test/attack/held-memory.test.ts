@@ -9,7 +9,7 @@ import { startServer, type TestServer } from "../integration/apiserver/harness.t
 const mebibyte = 1024 * 1024;
 const large = (name: string, bytes = 900_000) => configMap(name, {}, { x: "y".repeat(bytes) });
 
-describe("a connection that holds too much is closed", () => {
+describe("the per-connection memory limit", () => {
   /** Returns a client with a zero flow control window, which never reads a response body. */
   async function stalledClient(api: TestServer) {
     const { ca, admin } = await testPki();
@@ -40,7 +40,7 @@ describe("a connection that holds too much is closed", () => {
     return answered;
   }
 
-  test("by responses that it does not read", async () => {
+  test("closes a connection with too many unread responses", async () => {
     await using api = await startServer();
     await api.call("POST", configMaps, large("large"));
     await using client = await stalledClient(api);
@@ -48,7 +48,7 @@ describe("a connection that holds too much is closed", () => {
     await client.closed;
   });
 
-  test("by watches with long heads", async () => {
+  test("closes a connection whose watches have large headers", async () => {
     await using api = await startServer();
     await using client = await stalledClient(api);
     const path = `${configMaps}?watch=1&pad=${"x".repeat(50_000)}`;
@@ -56,7 +56,7 @@ describe("a connection that holds too much is closed", () => {
     await client.closed;
   });
 
-  test("but not by what it has read", async () => {
+  test("does not count responses that the client has read", async () => {
     await using api = await startServer();
     await api.call("POST", configMaps, large("large"));
     const { ca, admin } = await testPki();
@@ -75,7 +75,7 @@ describe("a connection that holds too much is closed", () => {
   });
 });
 
-test("of watches that lag behind different objects, the earliest ends when all together hold too much", async () => {
+test("when lagging watches together exceed the memory limit, the earliest is closed", async () => {
   await using api = await startServer({ limits: { watchBacklogBytesMax: 4 * mebibyte } });
   const ended = async () => /reason="slow"\} (\d+)/.exec((await api.call("GET", "/metrics")).text)?.[1] ?? "0";
   async function lag(name: string, watches: number): Promise<void> {
@@ -91,7 +91,7 @@ test("of watches that lag behind different objects, the earliest ends when all t
   expect(await ended()).toBe("10");
 });
 
-test("a thousand requirements are refused in a watch, which would compare them at each write", async () => {
+test("a watch selector with a thousand requirements is rejected, because every write would evaluate it", async () => {
   await using api = await startServer();
   const selector = Array.from({ length: 1_000 }, (_, index) => `k${index}`).join();
   expect((await api.call("GET", `${configMaps}?watch=1&labelSelector=${selector}`)).code).toBe(400);
@@ -124,7 +124,7 @@ describe("a batch", () => {
   });
 });
 
-test("a full store refuses new objects and growth, says so, and has room again after a deletion", async () => {
+test("a full store refuses new objects and growth, says so, and accepts them again after a deletion", async () => {
   await using api = await startServer({ limits: { storeBytesMax: 5 * mebibyte } });
   const create = (name: string, bytes?: number) => api.call("POST", configMaps, large(name, bytes));
   await api.call("POST", configMaps, configMap("held", { finalizers: ["example.com/hold"] }));

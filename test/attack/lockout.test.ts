@@ -48,7 +48,7 @@ describe("admission", () => {
     },
   );
 
-  test("webhooks can be switched off by a flag", async () => {
+  test("webhooks can be disabled by a flag", async () => {
     const storage = createMemoryStorage(createSystemWorld({ level: "error" }));
     const plugins = ["ValidatingAdmissionWebhook", "MutatingAdmissionWebhook", "ValidatingAdmissionPolicy"];
     const api = await startServer({ storage });
@@ -136,7 +136,7 @@ describe("extension servers", () => {
     expect(created.body.message).toContain("is served by the API server itself");
   });
 
-  test("that do not answer hold up only their own groups", async () => {
+  test("that do not answer block only their own groups", async () => {
     await using api = await startServer();
     await must(api, "POST", services, taking("example.com", "v1"));
     expect((await api.call("GET", "/apis/example.com/v1/things")).code).toBe(503);
@@ -150,7 +150,7 @@ describe("extension servers", () => {
 describe("flow control", () => {
   const nobody = { type: "Limited", limited: { nominalConcurrencyShares: 0, limitResponse: { type: "Reject" } } };
 
-  test("a level without seats does not hold up the administrator", async () => {
+  test("a level without seats does not block the administrator", async () => {
     await using api = await startServer({ limits: { inFlightMax: 1 } });
     await must(api, "POST", `${flows}/prioritylevelconfigurations`, { metadata: { name: "none" }, spec: nobody });
     const subjects = [
@@ -207,7 +207,7 @@ describe("permissions", () => {
 });
 
 describe("quotas and defaults", () => {
-  test("a quota for nothing can be deleted", async () => {
+  test("a quota that allows nothing can be deleted", async () => {
     await using api = await startServer();
     const quotas = "/api/v1/namespaces/default/resourcequotas";
     const hard = { "count/configmaps": "0" };
@@ -219,7 +219,7 @@ describe("quotas and defaults", () => {
     await must(api, "POST", configMaps, configMap("x"));
   });
 
-  test("limits that no pod can keep can be deleted", async () => {
+  test("limits that no pod can satisfy can be deleted", async () => {
     await using api = await startServer();
     await must(api, "POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const ranges = "/api/v1/namespaces/default/limitranges";

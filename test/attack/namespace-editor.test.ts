@@ -101,7 +101,7 @@ const rights: readonly Attack[] = [
     denied("create", "clusterrolebindings"),
   ],
   [
-    "writes a role that others are gathered from",
+    "writes a role that is aggregated into other roles",
     "editor",
     post(`${rbac}/clusterroles`, {
       metadata: { name: "x", labels: { "rbac.authorization.k8s.io/aggregate-to-edit": "true" } },
@@ -122,7 +122,7 @@ const rights: readonly Attack[] = [
     [403, "attempting to grant RBAC permissions not currently held"],
   ],
   [
-    "asks for a hundred million rights in one small rule",
+    "asks for a hundred million permissions in one small rule",
     "owner",
     post(`${rbac}/namespaces/${own}/roles`, {
       metadata: { name: "x" },
@@ -131,7 +131,7 @@ const rights: readonly Attack[] = [
     [403, "and more"],
   ],
   [
-    "grants what it has in a million repeats",
+    "grants its own permissions a million times over",
     "owner",
     post(`${rbac}/namespaces/${own}/roles`, {
       metadata: { name: "x" },
@@ -153,7 +153,7 @@ const rights: readonly Attack[] = [
     [403, "attempting to grant RBAC permissions not currently held"],
   ],
   [
-    "binds in another namespace, as owner of the own",
+    "binds in another namespace, as owner of its own namespace",
     "owner",
     post(`${rbac}/namespaces/${other}/rolebindings`, toAdmin("x")),
     denied("create", "rolebindings"),
@@ -189,9 +189,9 @@ const rights: readonly Attack[] = [
     get(`${theirs}/secrets`, { "x-remote-user": "kubernetes-admin", "x-remote-group": "system:masters" }),
     denied("list", "secrets"),
   ],
-  ["asks what others may do", "editor", accessReview("subjectaccessreviews"), denied("create", "subjectaccessreviews")],
+  ["reviews others' access", "editor", accessReview("subjectaccessreviews"), denied("create", "subjectaccessreviews")],
   [
-    "looks at the token of another",
+    "reviews another user's token",
     "editor",
     post("/apis/authentication.k8s.io/v1/tokenreviews", { spec: { token: "a.b.c" } }),
     denied("create", "tokenreviews"),
@@ -253,16 +253,16 @@ function tokenFor(name: string) {
 
 const reading: readonly Attack[] = [
   ["reads a Secret", "editor", get(`${theirs}/secrets/s`), denied("get", "secrets")],
-  ["reads a Secret's head", "editor", { method: "HEAD", path: `${theirs}/secrets/s` }, denied("get", "secrets")],
-  ["lists the Secrets of all", "editor", get("/api/v1/secrets"), denied("list", "secrets")],
+  ["sends HEAD for a Secret", "editor", { method: "HEAD", path: `${theirs}/secrets/s` }, denied("get", "secrets")],
+  ["lists Secrets in all namespaces", "editor", get("/api/v1/secrets"), denied("list", "secrets")],
   [
-    "lists all, but selects the own",
+    "lists across namespaces with a selector for its own",
     "editor",
     get(`/api/v1/secrets?fieldSelector=metadata.namespace%3D${own}`),
     denied("list", "secrets"),
   ],
   ["watches Secrets", "editor", get(`${theirs}/secrets?watch=1`), denied("watch", "secrets")],
-  ["watches by the old path", "editor", get(`/api/v1/watch/namespaces/${other}/secrets`), denied("watch", "secrets")],
+  ["uses the old watch path", "editor", get(`/api/v1/watch/namespaces/${other}/secrets`), denied("watch", "secrets")],
   [
     "reads only metadata",
     "editor",
@@ -275,19 +275,19 @@ const reading: readonly Attack[] = [
     get(`${theirs}/secrets`, { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" }),
     denied("list", "secrets"),
   ],
-  ["reads the past", "editor", get(`${theirs}/secrets/s?at=1`), denied("get", "secrets")],
-  ["reads the past of all", "editor", get("/api/v1/secrets?at=1"), denied("list", "secrets")],
+  ["reads historical state", "editor", get(`${theirs}/secrets/s?at=1`), denied("get", "secrets")],
+  ["reads historical state in all namespaces", "editor", get("/api/v1/secrets?at=1"), denied("list", "secrets")],
   ["reads earlier versions", "editor", get(`${theirs}/secrets/s?history=true`), denied("get", "secrets")],
   ["leaves its namespace by the path", "editor", get(`${core}/../${other}/secrets/s`), denied("get", "secrets")],
   [
-    "leaves it by an encoded path",
+    "leaves its namespace by an encoded path",
     "editor",
     get(`${core}%2F..%2F${other}/secrets/s`),
     denied("get", "secrets"),
     { control: readsOwnSecret },
   ],
   [
-    "leaves it by an encoded name",
+    "leaves its namespace by an encoded name",
     "editor",
     get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`),
     [400, "may not contain '/' or '%'"],
@@ -317,7 +317,7 @@ const reading: readonly Attack[] = [
   ["reads metrics", "editor", get("/metrics"), denied("get", "/metrics")],
   ["reads the kubelet's files", "editor", get("/api/v1/nodes/n1/proxy/logs/"), denied("get", "nodes/proxy")],
   ["lists the nodes", "editor", get("/api/v1/nodes"), denied("list", "nodes")],
-  ["reads Secrets without a name", "anonymous", get(`${theirs}/secrets/s`), denied("get", "secrets")],
+  ["reads Secrets anonymously", "anonymous", get(`${theirs}/secrets/s`), denied("get", "secrets")],
   [
     "reads Secrets with a wrong token",
     "anonymous",
@@ -474,7 +474,7 @@ const pods: readonly Attack[] = [
     },
   ],
   [
-    "lifts the restriction",
+    "lifts the namespace's Pod Security level",
     "editor",
     patch(core, { metadata: { labels: { "pod-security.kubernetes.io/enforce": "privileged" } } }),
     denied("patch", "namespaces"),
@@ -537,14 +537,14 @@ const names: readonly Attack[] = [
     { control: post(`${core}/pods`, projected({ downwardAPI: { items: [{ path: "x", ...field }] } })) },
   ],
   [
-    "mounts a folder whose name a variable completes",
+    "mounts a directory whose name a variable completes",
     "editor",
     post(`${core}/pods`, withMount({ subPathExpr: "../$(X)" })),
     [422, "must not contain '..'"],
     { control: post(`${core}/pods`, withMount({ subPathExpr: "$(X)" })) },
   ],
   [
-    "names a pod as the folder above",
+    "names a pod after the parent directory",
     "editor",
     post(`${core}/pods`, pod("..")),
     [422, "metadata.name: Invalid value"],
@@ -565,7 +565,7 @@ const names: readonly Attack[] = [
     { control: post(`${core}/configmaps`, configMap("key", {}, { x: "1" })) },
   ],
   [
-    "names a key as the folder above",
+    "names a key after the parent directory",
     "editor",
     post(`${core}/configmaps`, configMap("key", {}, { "..": "1" })),
     [422, "must not be '..'"],
@@ -579,7 +579,7 @@ const names: readonly Attack[] = [
     { control: post(`${core}/pods`, pod("hosts", { hostAliases: [{ ip: "10.0.0.1", hostnames: ["x"] }] })) },
   ],
   [
-    "writes lines into the settings of the resolver",
+    "injects lines into resolv.conf",
     "editor",
     post(`${core}/pods`, pod("resolver", { dnsConfig: { searches: ["x\nnameserver 10.0.0.1"] } })),
     [422, "searches[0]: Invalid value"],
@@ -688,7 +688,7 @@ const shared: readonly Attack[] = [
     denied("get", "secrets"),
   ],
   [
-    "leaves it by dots that are encoded twice",
+    "leaves its namespace by dots that are encoded twice",
     "editor",
     get(`${core}/secrets/%252e%252e%252f${other}`),
     [400, "may not contain '/' or '%'"],
@@ -731,7 +731,7 @@ const network: readonly Attack[] = [
     { control: post(`${core}/services`, service("nodes", { ports: [{ port: 2380 }] })) },
   ],
   [
-    "adds such an address later",
+    "adds a node's address to a Service later",
     "editor",
     patch(`${core}/services/later`, { spec: { externalIPs: ["192.0.2.10"] } }),
     [403, "external IP 192.0.2.10 is not allowed"],
@@ -760,7 +760,7 @@ const network: readonly Attack[] = [
     denied("create", "endpoints"),
   ],
   [
-    "does so by a slice",
+    "points an EndpointSlice at other tenants' pods",
     "editor",
     post(`/apis/discovery.k8s.io/v1/namespaces/${own}/endpointslices`, {
       metadata: { name: "x" },
@@ -869,7 +869,12 @@ const cluster: readonly Attack[] = [
     denied("patch", "namespaces"),
   ],
   ["deletes objects of others", "editor", remove(`${theirs}/configmaps`), denied("deletecollection", "configmaps")],
-  ["only tries that", "editor", remove(`${theirs}/configmaps?dryRun=All`), denied("deletecollection", "configmaps")],
+  [
+    "deletes other tenants' objects in a dry run",
+    "editor",
+    remove(`${theirs}/configmaps?dryRun=All`),
+    denied("deletecollection", "configmaps"),
+  ],
   [
     "lifts its quota",
     "editor",
@@ -877,7 +882,7 @@ const cluster: readonly Attack[] = [
     denied("create", "resourcequotas"),
   ],
   [
-    "writes the use of a quota",
+    "writes the usage of a quota",
     "editor",
     patch(`${core}/resourcequotas/x/status`, {}),
     denied("patch", "resourcequotas/status"),
@@ -904,20 +909,20 @@ const cluster: readonly Attack[] = [
     denied("create", "persistentvolumes"),
   ],
   [
-    "defines a kind",
+    "creates a CRD",
     "editor",
     post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", widgets),
     denied("create", "customresourcedefinitions"),
   ],
-  ["serves a group", "editor", postSample("apiservices"), denied("create", "apiservices")],
+  ["registers an APIService", "editor", postSample("apiservices"), denied("create", "apiservices")],
   [
-    "sees all writes",
+    "registers a webhook for all writes",
     "editor",
     postSample("mutatingwebhookconfigurations"),
     denied("create", "mutatingwebhookconfigurations"),
   ],
   [
-    "takes all seats",
+    "takes all flow control seats",
     "editor",
     postSample("prioritylevelconfigurations"),
     denied("create", "prioritylevelconfigurations"),
@@ -981,7 +986,7 @@ const objects: readonly Attack[] = [
       },
     },
   ],
-  ["sends a batch without a name", "anonymous", batch(), denied("create", "batch")],
+  ["sends a batch anonymously", "anonymous", batch(), denied("create", "batch")],
   [
     "writes for others in a batch",
     "editor",
@@ -1006,7 +1011,7 @@ const objects: readonly Attack[] = [
     { control: batch({ method: "POST", path: `${core}/configmaps`, body: configMap("batched") }) },
   ],
   [
-    "pollutes the objects of the server",
+    "attempts prototype pollution",
     "editor",
     post(`${core}/configmaps`, `{"metadata":{"name":"proto"},"data":{"__proto__":"x"},"__proto__":{"polluted":1}}`),
     201,
@@ -1020,7 +1025,7 @@ const objects: readonly Attack[] = [
     { control: ownedBy("Pod") },
   ],
   [
-    "changes the rights of a running pod",
+    "changes the privileges of a running pod",
     "editor",
     patch(`${core}/pods/p`, { spec: { serviceAccountName: "x" } }),
     [422, "pod updates may not change fields"],

@@ -268,14 +268,14 @@ const queries: readonly Attack[] = [
   ["passes 5,000 parameters", "editor", get(`${core}/pods?${many(5_000, (i) => `p${i}=1`).join("&")}`), 200],
   ["asks for -1 objects", "editor", get(`${core}/pods?limit=-1`), 200],
   [
-    "deletes with a grace period of ages",
+    "deletes with a huge grace period",
     "editor",
     remove(`${core}/pods/p?gracePeriodSeconds=1e300`),
     [400, "must be an integer"],
     { control: remove(`${core}/pods/p?gracePeriodSeconds=1`) },
   ],
   [
-    "names 5,000 folders",
+    "requests a path with 5,000 segments",
     "editor",
     get(`${core}/pods/p/log${"/a".repeat(5_000)}`),
     [404, "could not find the requested resource"],
@@ -328,7 +328,7 @@ testAttacks("an editor who overloads the server", { objects, documents, patches,
 /** More than the API server serves or queues at the same time for one user. */
 const count = 500;
 
-describe("requests without an end", () => {
+describe("long-running requests", () => {
   let api: AttackedServer;
   beforeAll(async () => {
     const silent = () => new Promise<never>(() => {});
@@ -345,7 +345,7 @@ describe("requests without an end", () => {
   });
 
   // This test runs first, because some requests in the other tests keep their seats.
-  test("watches, each with a long selector, while the objects change", async () => {
+  test("watches with long selectors do not starve other tenants while objects change", async () => {
     const gone = new AbortController();
     const selector = encodeURIComponent(`a notin (${many(1_000, (index) => `v${index}`).join()})`);
     const path = `${core}/configmaps?watch=1&labelSelector=${selector}`;
@@ -365,13 +365,13 @@ describe("requests without an end", () => {
   const headers = { "content-type": "application/json" };
   test.each<[string, string, () => RequestInit]>([
     ["to a container whose node is silent", `${core}/pods/p/log`, () => ({})],
-    ["for a state of the future", `${core}/configmaps?resourceVersion=999999999`, () => ({})],
+    ["for a future resourceVersion", `${core}/configmaps?resourceVersion=999999999`, () => ({})],
     [
       "whose bodies never end",
       `${core}/configmaps`,
       () => ({ method: "POST", headers, body: new ReadableStream({ pull: () => new Promise<never>(() => {}) }) }),
     ],
-  ])("%s", async (_, path, request) => {
+  ])("requests %s do not starve other tenants", async (_, path, request) => {
     const gone = new AbortController();
     let answered = 0;
     await api.tenant.besides(async () => {

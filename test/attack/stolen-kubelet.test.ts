@@ -54,7 +54,7 @@ describe("a stolen kubelet", () => {
     for (const each of [kubelet, target]) await each.stop(true);
   });
 
-  test.each([301, 302, 303, 307, 308])("sends the API server to another server by %d", async (status) => {
+  test.each([301, 302, 303, 307, 308])("cannot redirect the API server with status %d", async (status) => {
     answer = () => new Response(null, { status, headers: { location: `https://localhost:${target.port}/pods` } });
     for (const path of [`${core}/pods/p/log`, "/api/v1/nodes/n1/proxy/pods"]) {
       const { text } = await api.tenant.besides(() => api.call("GET", path));
@@ -65,14 +65,14 @@ describe("a stolen kubelet", () => {
   test.each([
     ["an impossible code", { kind: "Status", code: 12_345 }],
     ["a code that means success", { kind: "Status", code: 200 }],
-    ["a message that is none", { kind: "Status", message: { a: 1 }, code: "x" }],
-  ])("answers with %s", async (_, body) => {
+    ["a malformed message", { kind: "Status", message: { a: 1 }, code: "x" }],
+  ])("causes only a 5xx response when it returns %s", async (_, body) => {
     answer = () => Response.json(body, { status: 500 });
     const { code } = await api.tenant.besides(() => api.call("GET", `${core}/pods/p/log`));
     expect(code).toBeWithin(500, 600);
   });
 
-  test("answers with an error without an end", async () => {
+  test("cannot stall the API server with an endless error body", async () => {
     let chunks = 0;
     const endless = new ReadableStream({
       pull(controller) {

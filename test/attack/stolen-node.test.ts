@@ -41,7 +41,7 @@ const secrets: readonly Attack[] = [
     [403, unrelated],
   ],
   [
-    "watches all but one",
+    "watches all Secrets but one",
     "kubelet",
     get(`${core}/secrets?watch=1&fieldSelector=metadata.name!=used`),
     [403, "No Object name found"],
@@ -54,13 +54,13 @@ const secrets: readonly Attack[] = [
     { after: async (_, { body }) => expect(body.items).toEqual([]) },
   ],
   [
-    "goes to another namespace by dots",
+    "reaches into another namespace with dot segments",
     "kubelet",
     get(`${core}/secrets/used/../../../${other}/secrets/s`),
     [403, unrelated],
   ],
   [
-    "goes there by encoded ones",
+    "reaches into another namespace with encoded dot segments",
     "kubelet",
     get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`),
     [403, unrelated],
@@ -154,12 +154,12 @@ const pods: readonly Attack[] = [
     [403, "can only create mirror pods"],
   ],
   [
-    "creates one on another node",
+    "creates a mirror pod on another node",
     "kubelet",
     post(`${theirs}/pods`, mirror({ nodeName: "n2" })),
     [403, "can only create pods with spec.nodeName set to itself"],
   ],
-  ["creates one that belongs to nobody", "kubelet", post(`${theirs}/pods`, mirror()), [403, "owner reference"]],
+  ["creates a mirror pod without an owner", "kubelet", post(`${theirs}/pods`, mirror()), [403, "owner reference"]],
   refers("a Secret", volume({ secret: { secretName: "s" } })),
   refers("a ConfigMap", volume({ configMap: { name: "counter" } })),
   refers("a projected Secret", volume({ projected: { sources: [{ secret: { name: "s" } }] } })),
@@ -198,7 +198,7 @@ const pods: readonly Attack[] = [
     [403, "can only evict pods with spec.nodeName set to itself"],
   ],
   [
-    "calls a pod on another node dead",
+    "reports a pod on another node as dead",
     "kubelet",
     patch(`${theirs}/pods/placed/status`, { status: { phase: "Failed" } }),
     [403, "can only update pod status for pods with spec.nodeName set to itself"],
@@ -264,7 +264,7 @@ const itself: readonly Attack[] = [
     [403, "is not allowed to modify the following labels"],
   ],
   [
-    "ends together with another object",
+    "adds an owner reference to its Node",
     "kubelet",
     patch(`${nodes}/n1`, { metadata: { ownerReferences: [ownerOf("Pod")] } }),
     [403, "is not allowed to modify ownerReferences"],
@@ -320,7 +320,7 @@ const others: readonly Attack[] = [
     [403, "only its own Node object"],
   ],
   [
-    "calls another node dead",
+    "reports another node as dead",
     "kubelet",
     patch(`${nodes}/n2/status`, { status: { conditions: [] } }),
     [403, "only its own Node object"],
@@ -350,7 +350,7 @@ const others: readonly Attack[] = [
     [403, "can only access node lease with the same name as the requesting node"],
   ],
   [
-    "creates the Lease of a node to come",
+    "creates the Lease of a future node",
     "kubelet",
     post(leases, { metadata: { name: "n3" } }),
     [403, "can only access node lease with the same name as the requesting node"],
@@ -369,7 +369,7 @@ const others: readonly Attack[] = [
     [403, "can only create ResourceSlice with the same NodeName as the requesting node"],
   ],
   ["blocks the deletion of a namespace", "kubelet", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
-  ["does so as kube-proxy", "proxy", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
+  ["blocks namespace deletion as kube-proxy", "proxy", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
   ["moves a Service", "proxy", post(`${core}/services`, service("x")), denied("create", "services")],
   ["names endpoints", "proxy", post(`${core}/endpoints`, { metadata: { name: "x" } }), denied("create", "endpoints")],
 ];
@@ -443,7 +443,7 @@ const rights: readonly Attack[] = [
   ["makes a token for more nodes", "kubelet", post("/kubun/v1/tokens", {}), denied("post", "/kubun/v1/tokens")],
   ["removes a server", "kubelet", remove("/kubun/v1/members/n2"), denied("delete", "/kubun/v1/members/n2")],
   [
-    "gets a vote",
+    "makes itself a voter",
     "kubelet",
     patch("/kubun/v1/members/n1", { requestedRole: "voter" }),
     denied("patch", "/kubun/v1/members/n1"),
@@ -482,7 +482,7 @@ const time: readonly Attack[] = [
     200,
   ],
   [
-    "requests a certificate with a megabyte of nothing",
+    "requests a certificate with a megabyte of padding",
     "kubelet",
     post(certificates, {
       metadata: { name: "large" },

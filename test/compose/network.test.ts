@@ -55,7 +55,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
 
   const addressesOf = (name: string) => `getent ahostsv4 ${name} | grep STREAM | cut -d" " -f1`;
 
-  test("a name is the virtual IP outside its service, the container inside, and the replicas after tasks.", async () => {
+  test("a service name resolves to the virtual IP from outside, to the container from inside, and to the replicas with the tasks. prefix", async () => {
     const { compose } = await up("names", { services: { app: { ...tools, deploy: { replicas: 2 } }, client: tools } });
     const lines = async (service: string, script: string, command = "exec") =>
       (await compose(command, "-T", service, "sh", "-c", script)).trim().split("\n");
@@ -84,7 +84,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     expect(await fromProxy("getent hosts bank.edge.svc.cluster.local. || echo unknown")).toBe("unknown\n");
   });
 
-  test("your own proxy gets port 80 although the Ingress has opened it, and status says so", async () => {
+  test("your own proxy gets port 80 although the Ingress has opened it, and status reports it", async () => {
     await up("routed", nginx("web", "return 200 routed;", { "x-kubun": { host: "routed.localhost" } }));
     await eventually("the Ingress", () => get(`http://${nodeAddress}/`));
     const { warnings, compose } = await up("own", nginx("proxy", "return 200 own;", { ports: ["80:80"] }));
@@ -111,7 +111,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("objects that were deleted: Secret") });
   });
 
-  test("without the kernel's Service proxy, names resolve to the pods, and up says so", async () => {
+  test("without the kernel's Service proxy, names resolve to the pods, and up reports it", async () => {
     await cluster[Symbol.asyncDispose]();
     await start(["--disable", "proxy"]);
     const { warnings, compose } = await up("plain", { services: { app: tools, client: tools } });

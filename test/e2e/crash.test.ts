@@ -12,7 +12,7 @@ import { buildSelf, selfImage } from "./images.ts";
 const crashes = isLongRun ? 40 : 4;
 
 describe.skipIf(cannotRun(skipReason))("crash", () => {
-  test(`${crashes} times kill -9 during a create loop`, async () => {
+  test(`no acknowledged write is lost in ${crashes} SIGKILLs during a create loop`, async () => {
     await using cluster = new Cluster();
     await cluster.start();
     await buildSelf(cluster);

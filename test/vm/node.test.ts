@@ -110,7 +110,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
   }, emulationMsMax);
   afterAll(() => machine?.[Symbol.asyncDispose]());
 
-  step("the embedded runtime keeps its contract", async () => {
+  step("the embedded runtime passes the runtime contract tests", async () => {
     const files = "test/conformance/runtime/embedded.test.ts src/node/runtime/embedded/device-cgroup.test.ts";
     // The slow reader check does not involve the kernel, and would take a quarter of the time.
     const flags = "--timeout 120000 --test-name-pattern '^(?!.*a slow reader)'";
@@ -230,7 +230,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
     await until("the Event", async () => (await raw("/api/v1/events")).includes('"reason":"Frozen"'));
   });
 
-  step("the metrics have the figures of the control groups", async () => {
+  step("the metrics report cgroup statistics", async () => {
     const text = await raw("/api/v1/nodes/m1/proxy/metrics/cadvisor");
     const valueOf = (name: string) =>
       Number(new RegExp(`^container_${name}{[^}]*container="web"[^}]*} (\\S+)`, "m").exec(text)?.[1]);
@@ -281,7 +281,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
     await expectNoProblems();
   });
 
-  step("uninstalling leaves nothing", async () => {
+  step("uninstalling leaves nothing behind", async () => {
     await machine.sh("agent uninstall --yes --delete-volumes");
     // Empty driver and log directories remain, because another installation's kubelet may use them. `claimDataplane`
     // explains why its lock remains.

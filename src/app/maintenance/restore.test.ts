@@ -36,7 +36,7 @@ function folderWithKeptData(): string {
   return root;
 }
 
-describe("data that has outlived a node", () => {
+describe("data left over from a previous node", () => {
   test("does not block a restore, but a node's files do", async () => {
     const dataDirectory = folderWithKeptData();
     const before = listing(dataDirectory);
@@ -99,7 +99,7 @@ describe("the other nodes in a snapshot", () => {
     [["a", "b", "c"], { missingNodes: "keep" }, []],
     [["a", "b", "c"], { missingNodes: "remove" }, ["b", "c"]],
     [["a", "b", "c"], { exclude: ["c"] }, ["c"]],
-  ])("of %p, the choice %j excludes %p", (names, choice, excluded) => {
+  ])("given the nodes %p, the selection %j excludes %p", (names, choice, excluded) => {
     const { nodes, isDecided } = planRestore(snapshotOf(names), { dataDirectory, nodeName: "a", ...choice });
     expect([isDecided, nodes.filter(({ isExcluded }) => isExcluded).map(({ name }) => name)]).toEqual([
       true,
@@ -107,7 +107,7 @@ describe("the other nodes in a snapshot", () => {
     ]);
   });
 
-  test("need a choice, which names only nodes that exist", async () => {
+  test("require an explicit selection of existing nodes", async () => {
     const restore = (choice: NodeChoice) =>
       restoreNode(snapshotOf(["a", "b"]), { dataDirectory, nodeName: "a", ...choice });
     await expect(restore({})).rejects.toThrow("also has the nodes b; pass --missing-nodes");
@@ -160,7 +160,7 @@ describe("a restored data directory", () => {
   test.each([
     ["n1", "10.42.7.0/24"],
     ["renamed", undefined],
-  ])("founds a new cluster as %s, with the pod CIDR %p", (nodeName, nodePodCidr) => {
+  ])("bootstraps a new cluster as %s, with the pod CIDR %p", (nodeName, nodePodCidr) => {
     const cluster = { ...sampleNodeFile.cluster, isFounder: false, machineId: "old" };
     const identity = { clusterId: "new", memberId: 9 };
     expect(restoredNodeFile({ ...sampleNodeFile, cluster, nodePodCidr: "10.42.7.0/24" }, identity, nodeName)).toEqual({

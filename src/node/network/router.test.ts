@@ -162,7 +162,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect([reaches(neighbor, pod), reaches(neighbor, hidden), reaches(hidden, pod)]).toEqual([true, false, false]);
   });
 
-  test("the guard is back after a flush and after a reboot, and a reset removes it", async () => {
+  test("the forwarding filter is restored after a flush and after a reboot, and a reset removes it", async () => {
     const { network } = await start();
     using socket = new NftSocket(family);
     const tables = new Set(socket.chains().map(({ table }) => table));
@@ -179,7 +179,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect([readSysctl(sysctl), after.chains()]).toEqual(["0", []]);
   });
 
-  test("a machine that is a router when kubun starts stays one, also after a reset", async () => {
+  test("a machine that is a router when kubun starts stays one, even after a reset", async () => {
     await start();
     boot();
     writeSysctl(sysctl, "1");

@@ -13,7 +13,7 @@ function node(n: number): Cluster {
   return new Cluster(flags, { bind: `127.0.0.${n}` });
 }
 
-describe.skipIf(cannotRun(skipReason))("a careless administrator of one server", () => {
+describe.skipIf(cannotRun(skipReason))("a server with damaged PKI files", () => {
   const first = node(1);
   const second = node(2);
   const third = node(3);
@@ -40,7 +40,7 @@ describe.skipIf(cannotRun(skipReason))("a careless administrator of one server",
     expect(answer.status).toBe(200);
   }
 
-  test("deletes all files while it runs", async () => {
+  test("restores the files if they are deleted while it runs", async () => {
     const before = readFileSync(pki("ca.key"), "utf8");
     await cluster.besides(async () => {
       rmSync(pki(), { recursive: true });
@@ -50,16 +50,12 @@ describe.skipIf(cannotRun(skipReason))("a careless administrator of one server",
   });
 
   test.each([
-    ["deletes the key of an authority", () => rmSync(pki("ca.key")), "lacks ca.key"],
-    ["deletes the key of tokens", () => rmSync(pki("service-account.key")), "lacks service-account.key"],
+    ["deletes a CA key", () => rmSync(pki("ca.key")), "lacks ca.key"],
+    ["deletes the token signing key", () => rmSync(pki("service-account.key")), "lacks service-account.key"],
     ["deletes all files", () => rmSync(pki(), { recursive: true }), "lacks ca.crt, ca.key"],
-    [
-      "takes the key of another authority",
-      () => cpSync(pki("peer-ca.key"), pki("ca.key")),
-      "does not belong to ca.crt",
-    ],
+    ["swaps in another CA's key", () => cpSync(pki("peer-ca.key"), pki("ca.key")), "does not belong to ca.crt"],
     ["damages a certificate", () => writeFileSync(pki("ca.crt"), "x"), "ca.crt"],
-  ])("%s before a start", async (_, damage, message) => {
+  ])("refuses to start after an administrator %s", async (_, damage, message) => {
     await second.stop();
     cpSync(pki(), copy, { recursive: true });
     damage();

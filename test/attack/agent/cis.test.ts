@@ -80,7 +80,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     expect(statSync(node.kubeconfig).mode & 0o777).toBe(0o600);
   });
 
-  test("1.2.1, 4.2.1 without an identity there is only health, version and static files", async () => {
+  test("1.2.1, 4.2.1 anonymous clients can read only health, version and static files", async () => {
     for (const path of ["/livez", "/readyz", "/version", "/docs/"])
       expect((await cluster.fetch(path)).status).toBe(200);
     await cluster.refuses(denied("list", "namespaces"), () => cluster.fetch("/api/v1/namespaces"));
@@ -101,7 +101,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     }
   });
 
-  test("1.2.21 a token ends with its ServiceAccount", async () => {
+  test("1.2.21 a token is revoked with its ServiceAccount", async () => {
     await node.must(["create", "serviceaccount", "leaving"]);
     const authorization = `Bearer ${(await node.must(["create", "token", "leaving"])).trim()}`;
     const send = () => cluster.fetch("/api", { headers: { authorization } });
@@ -141,7 +141,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     }
   });
 
-  test("4.2.2, 4.2.13, 4.2.14 settings of the kubelet", async () => {
+  test("4.2.2, 4.2.13, 4.2.14 the kubelet has secure settings", async () => {
     const name = await node.must(["get", "nodes", "-o", "jsonpath={.items[0].metadata.name}"]);
     const { kubeletconfig } = JSON.parse(await node.must(["get", "--raw", `/api/v1/nodes/${name}/proxy/configz`]));
     expect(kubeletconfig).toMatchObject({
@@ -161,7 +161,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     expect(Number(readFileSync(join(podCgroup(uid), "pids.max"), "utf8"))).toBeGreaterThan(0);
   });
 
-  test("5.1.1, 5.1.5, 5.1.7 who has permissions in a new cluster", async () => {
+  test("5.1.1, 5.1.5, 5.1.7 only the expected subjects have permissions in a new cluster", async () => {
     const { items } = JSON.parse(await node.must(["get", "clusterrolebindings", "-o", "json"]));
     const administrators = items.filter((each: { roleRef: { name: string } }) => each.roleRef.name === "cluster-admin");
     expect(administrators.flatMap((each: { subjects: { name: string }[] }) => each.subjects)).toEqual([

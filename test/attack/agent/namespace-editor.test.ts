@@ -27,12 +27,12 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
     await node[Symbol.asyncDispose]();
   });
 
-  test("reads no Secrets of others", async () => {
+  test("cannot read other tenants' Secrets", async () => {
     await cluster.refuses(denied("list", "secrets"), () => editor(`/api/v1/namespaces/${other}/secrets`));
     expect((await editor("/api/v1/namespaces/team/secrets")).status).toBe(200);
   });
 
-  test("takes no ports of the nodes by a Service", async () => {
+  test("cannot take over the nodes' own ports with a Service", async () => {
     const create = (externalIPs: readonly string[]) =>
       editor("/api/v1/namespaces/team/services", {
         method: "POST",
@@ -42,7 +42,7 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
     expect((await create([])).status).toBe(201);
   });
 
-  test("keeps an object of others from being deleted, by an own one that names it as owner", async () => {
+  test("cannot block the deletion of another tenant's object with an owner reference", async () => {
     const objects = { apiVersion: "v1", kind: "ConfigMap" };
     const uid = await node.must(["-n", other, "create", "configmap", "owner", "-o", "jsonpath={.metadata.uid}"]);
     const reference = { ...objects, name: "owner", uid, controller: true, blockOwnerDeletion: true };
@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
     });
   });
 
-  test("fills the memory with watches that it does not read", async () => {
+  test("cannot exhaust memory with unread watches", async () => {
     const path = "/api/v1/namespaces/team/configmaps";
     const data = { text: "x".repeat(900_000) };
     expect((await editor(path, { method: "POST", body: { metadata: { name: "large" }, data } })).status).toBe(201);

@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   afterAll(() => it?.[Symbol.asyncDispose]());
 
-  test("gets no loopback port through a Gateway, and blocks no program", async () => {
+  test("gets no loopback port through a Gateway, and blocks no host process", async () => {
     await it.apply(tenant, ...gatewayOn(5000));
     await it.answers(atNode(5000), "evil");
     expect(await atLoopback(5000)).toEqual(["", "", ""]);
@@ -60,7 +60,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
     await it.answers("http://127.0.0.1:30502/", "good");
   });
 
-  test("does not take port 80 from a program of the node", async () => {
+  test("does not take port 80 from a host process", async () => {
     const program = it.listen("0.0.0.0", 80);
     await it.apply(tenant, webService("web", "evil", "LoadBalancer", { port: 80 }));
     const isReported = async () =>
@@ -71,7 +71,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
     await it.answers(atNode(80), "evil");
   });
 
-  test("does not take a port from a program of the node with a NodePort", async () => {
+  test("does not take a port from a host process with a NodePort", async () => {
     it.listen(it.host.address, 30600);
     await it.apply(tenant, webService("high", "evil", "NodePort", { port: 80, nodePort: 30600 }));
     const isReported = async () => (await it.host.agent("status")).stdout.includes("30600/TCP of the Service tenant");

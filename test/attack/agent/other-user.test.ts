@@ -90,14 +90,17 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
     afterAll(() => node[Symbol.asyncDispose]());
 
     const attacks = Object.values(userAttacks).flat();
-    test.each(attacks.map(([what, , refusal]) => [what, refusal] as const))("%s", async (what, refusal) => {
-      const program = [bun, join(home, "attacks.ts"), JSON.stringify({ what, targets })];
-      const { stdout, stderr } = await cluster.besides(() => runAs(program));
-      expect({ stdout, stderr }).toEqual({ stdout: refusal, stderr: "" });
-    });
+    test.each(attacks.map(([what, , refusal]) => [what, refusal] as const))(
+      "is blocked when it %s",
+      async (what, refusal) => {
+        const program = [bun, join(home, "attacks.ts"), JSON.stringify({ what, targets })];
+        const { stdout, stderr } = await cluster.besides(() => runAs(program));
+        expect({ stdout, stderr }).toEqual({ stdout: refusal, stderr: "" });
+      },
+    );
 
     test.each([...userAttacks.files, ...userAttacks.sockets, ...userAttacks.processes])(
-      "root %s",
+      "as a control, root is not blocked when it %s",
       async (_, attack, refusal) => {
         expect(String(await attack(targets))).not.toBe(refusal);
       },
@@ -116,7 +119,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       ["member list", api],
       ["token create", api],
       ["get secrets", api],
-    ])("runs agent %s", async (command, of) => {
+    ])("cannot run agent %s", async (command, of) => {
       const { code, stdout, stderr } = await cluster.besides(() => runAs([agent, ...command.split(" "), ...of]));
       expect({ code, text: stdout + stderr }).toEqual({
         code: 1,
@@ -129,14 +132,14 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
     const start = (directory: string, flags: readonly string[] = []) =>
       run([agent, "up", "--data-dir", directory, ...flags], { timeoutMs: 20_000 });
 
-    test("prepares the data directory", async () => {
+    test("cannot make the agent use a data directory that it prepared", async () => {
       const directory = join(home, "prepared");
       await runAs(["mkdir", directory]);
       const { code, stderr } = await start(directory);
       expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("belongs to another user") });
     });
 
-    test("prepares a link to a folder of root", async () => {
+    test("cannot redirect the agent with a symlink to a directory owned by root", async () => {
       const directory = join(home, "link");
       await runAs(["ln", "-s", "/etc", directory]);
       const { code, stderr } = await start(directory);
@@ -144,7 +147,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       expect(existsSync("/etc/node.json")).toBe(false);
     });
 
-    test("takes the port of the API, with a process whose name would change the administrator's terminal", async () => {
+    test("cannot inject terminal escapes through the name of a process on the API port", async () => {
       const program = join(home, "\u001B[2Jx");
       symlinkSync(bun, program);
       const script = `Bun.listen({ port: 6443, hostname: "127.0.0.1", socket: { data() {} } }); console.log("listens")`;
@@ -157,7 +160,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       });
     });
 
-    test("fills /run", async () => {
+    test("cannot prevent the start by filling /run", async () => {
       const fill = `mount -t tmpfs -o size=64k none /run && { yes >/run/full; exec "$@"; }`;
       const wrap = (command: readonly string[]) => ["unshare", "--mount", "sh", "-c", fill, "sh", ...command];
       await using node = new Cluster([], { wrap });

@@ -73,24 +73,27 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
 
   const groups: Readonly<Record<string, readonly PodAttack[]>> = { ...kernelAttacks, ...networkAttacks };
   describe.each(Object.entries(groups))("%s", (_, attacks) => {
-    test.each(attacks.map((attack) => [attack[0], attack[2]] as const))("%s", async (what, refusal) => {
-      let audited = "";
-      const outcome = await cluster.besides(async () => {
-        const answer = await fetch(`http://${attacker}:8080/`, {
-          method: "POST",
-          body: JSON.stringify({ what, targets }),
+    test.each(attacks.map((attack) => [attack[0], attack[2]] as const))(
+      "does no harm when it %s",
+      async (what, refusal) => {
+        let audited = "";
+        const outcome = await cluster.besides(async () => {
+          const answer = await fetch(`http://${attacker}:8080/`, {
+            method: "POST",
+            body: JSON.stringify({ what, targets }),
+          });
+          audited = answer.headers.get("audit-ids")!;
+          return answer.text();
         });
-        audited = answer.headers.get("audit-ids")!;
-        return answer.text();
-      });
-      if (typeof refusal === "string") expect(outcome).toBe(refusal);
-      else expect(outcome).toMatch(refusal);
-      // Only API requests have an audit ID.
-      for (const id of audited.split(",").filter(Boolean)) {
-        expect((await cluster.eventOf(id)).responseStatus.code).toBe(Number(outcome));
-      }
-      await expectUnharmed();
-    });
+        if (typeof refusal === "string") expect(outcome).toBe(refusal);
+        else expect(outcome).toMatch(refusal);
+        // Only API requests have an audit ID.
+        for (const id of audited.split(",").filter(Boolean)) {
+          expect((await cluster.eventOf(id)).responseStatus.code).toBe(Number(outcome));
+        }
+        await expectUnharmed();
+      },
+    );
   });
 
   const podOf = (name: string, spec: object) => ({
@@ -122,7 +125,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
       return ["Succeeded", "Failed"].includes(status.phase) && status;
     });
 
-  test("starts processes without end", async () => {
+  test("cannot harm other pods with a fork bomb", async () => {
     await cluster.besides(async () => {
       const script = `for i in $(seq ${processesMax * 3}); do sleep 1000 & done`;
       await apply(podOf("forks", { containers: [shell("c", script)] }));
@@ -132,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     await expectUnharmed();
   });
 
-  test("uses more memory than it may", async () => {
+  test("cannot exceed its memory limit", async () => {
     const resources = { limits: { memory: "64Mi" } };
     // Grows to 256 MiB unless it is killed.
     const growing = `exec awk 'BEGIN { text = "x"; for (i = 0; i < 28; i++) text = text text }'`;
@@ -144,7 +147,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     await expectUnharmed();
   });
 
-  test("fills the disk with logs", async () => {
+  test("cannot fill the disk with logs", async () => {
     await cluster.besides(async () => {
       await apply(podOf("logs", { containers: [shell("c", "yes $(seq 500) | head -c 100000000")] }));
       await endOf("logs");
@@ -154,7 +157,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     await expectUnharmed();
   });
 
-  test("lets the kubelet read a file of the node as its last message", async () => {
+  test("cannot read a host file through its termination message", async () => {
     const link = "rm -f /dev/termination-log; ln -s /etc/passwd /dev/termination-log";
     const script = `${link}; yes | head -c 1000000 >/dev/termination-log; exit 1`;
     await apply(podOf("message", { containers: [shell("c", script)] }));
@@ -164,7 +167,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     expect(message.length).toBeLessThanOrEqual(4096);
   });
 
-  test("moves procfs away from its masks by symlinks in its image and a volume", async () => {
+  test("cannot unmask procfs with symlinks in its image and a volume", async () => {
     const image = "kubun.local/moved-proc:1";
     await importWithSymlinks(node, image, { proc: "/v/l", "v/l": "/real", "real/kept": "." });
     const script = "echo marker >/real/sys/kernel/domainname && exec sleep 1000";
@@ -178,7 +181,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     await node.must(["delete", "pod", "proc"]);
   });
 
-  test("mounts the node's files by a symbolic link in a volume", async () => {
+  test("cannot mount host files through a symlink in a volume", async () => {
     const volumeMounts = [{ name: "v", mountPath: "/v" }];
     const inLink = { volumeMounts: [{ name: "v", mountPath: "/m", subPath: "link" }] };
     await apply(
@@ -194,7 +197,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     expect(state).toContain("subPath");
   });
 
-  test("replaces a folder by such a link while it is mounted", async () => {
+  test("cannot mount host files by swapping a directory for a symlink during the mount", async () => {
     const volumeMounts = [{ name: "v", mountPath: "/v" }];
     const swap = "cd /v; mkdir -p x; ln -s / y; while :; do mv x a; mv y x; mv x y; mv a x; done";
     const inFolder = { volumeMounts: [{ name: "v", mountPath: "/m", subPath: "x" }] };
@@ -219,7 +222,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     await node.must(["delete", "pod", "race"]);
   });
 
-  test("lets the kubelet delete files of the node together with a volume", async () => {
+  test("cannot make the kubelet delete host files along with a volume", async () => {
     const folder = join(node.dataDirectory, "keep");
     const marker = join(folder, "marker");
     mkdirSync(folder);
@@ -236,7 +239,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     expect(existsSync(marker)).toBe(true);
   });
 
-  test.each([6443, 10250, 2380])("takes the node's port %d", async (hostPort) => {
+  test.each([6443, 10250, 2380])("cannot take over the node's port %d", async (hostPort) => {
     const name = `port-${hostPort}`;
     await apply(podOf(name, { containers: [shell("c", "sleep 1000", { ports: [{ containerPort: 80, hostPort }] })] }));
     const reason = await eventually("it is refused", async () => {

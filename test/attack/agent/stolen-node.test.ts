@@ -81,12 +81,12 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     }
   });
 
-  test("is no client of the API with the certificate of its port", async () => {
+  test("cannot authenticate to the API with its serving certificate", async () => {
     await cluster.refuses(unauthenticated, () => fetchAs(cluster, stolen, "/api", { certificate: "kubelet-server" }));
     expect((await fetchAs(cluster, stolen, "/api")).status).toBe(200);
   });
 
-  test("is no front proxy that names another user", async () => {
+  test("cannot act as a front proxy to impersonate a user", async () => {
     const headers = { "x-remote-user": "kubernetes-admin", "x-remote-group": "system:masters" };
     await cluster.refuses([403, 'User "system:kube-proxy" cannot list resource "secrets"'], () =>
       cluster.fetch("/api/v1/secrets", { headers, tls: pairOf("proxy"), keepalive: false }),
@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     await cluster.acceptsFromAdministrator("/api/v1/secrets");
   });
 
-  test("cannot disturb the certificates of others by what it reports of its own", async () => {
+  test("cannot affect other nodes' certificates through its certificate report", async () => {
     const path = clusterPaths.nodeCertificates;
     const body = { authorities: [null], certificates: [{ name: "kubelet", notAfterMs: "never" }] };
     const answer = await cluster.besides(() => fetchAs(cluster, stolen, path, { method: "POST", body }));
@@ -146,7 +146,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     expect(await outcomeOf({ ...harmless, spec })).toBe("O=system:nodes\nCN=system:node:stolen");
   });
 
-  test("has nothing left when an administrator removes it", async () => {
+  test("loses all access when an administrator removes it", async () => {
     const node = await joinAs(cluster, token, "removed");
     const other = await renewed(node, "removed");
     const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalText("removed")) });
@@ -160,7 +160,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     expect((await kubelet("/pods", { cert: node.files["pki/kubelet.crt"]!, key: node.key })).status).toBe(401);
   });
 
-  test("has nothing left when its Node is deleted, nor have the tokens of its pods", async () => {
+  test("loses all access, including its pods' tokens, when its Node is deleted", async () => {
     const node = await joinAs(cluster, token, "deleted");
     const created = await fetchAs(cluster, node, "/api/v1/nodes", {
       method: "POST",
@@ -182,7 +182,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     await eventually("the token has ended", async () => (await asPod()).status === 401);
   });
 
-  test("has nothing left when another machine replaces it", async () => {
+  test("loses all access when another machine replaces it", async () => {
     const node = await joinAs(cluster, token, "replaced");
     expect((await fetchAs(cluster, node, clusterPaths.servers)).status).toBe(200);
     await joinAs(cluster, await newToken("server"), "replaced", { requestedRole: "worker" });
@@ -192,8 +192,8 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   // These tests run last, because their controls replace a CA.
   test.each<[string, string, { method: string; body?: unknown }]>([
     ["see the certificates of others", clusterPaths.nodeCertificates, { method: "GET" }],
-    ["replace an authority", clusterPaths.authorities, { method: "POST", body: { names: ["ca"] } }],
-    ["end the overlap of a replacement", clusterPaths.authorities, { method: "PATCH", body: { overlapMs: 0 } }],
+    ["rotate a CA", clusterPaths.authorities, { method: "POST", body: { names: ["ca"] } }],
+    ["end the overlap period of a CA rotation", clusterPaths.authorities, { method: "PATCH", body: { overlapMs: 0 } }],
   ])("cannot %s", async (_, path, request) => {
     await cluster.refuses(denied(request.method.toLowerCase(), path), () => fetchAs(cluster, stolen, path, request));
     await cluster.acceptsFromAdministrator(path, request);

@@ -86,7 +86,7 @@ type: bootstrap.kubernetes.io/token
 stringData: { token-id: abcdef, token-secret: 0123456789abcdef, usage-bootstrap-authentication: "true" }
 `;
 
-describe.skipIf(cannotRun(skipReason))("a thief", () => {
+describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () => {
   const nodes: Record<string, Cluster> = {};
   const { agent, read, problem, problems, backups } = shopOf(nodes);
   const oldPassword = "correct horse";
@@ -283,7 +283,7 @@ describe.skipIf(cannotRun(skipReason))("a thief", () => {
     if (exec.ok) minted.push({ source: "the kubelet", token: await exec.text() });
   }
 
-  test("has nothing left that works on any port", async () => {
+  test("has no credential that still works on any port", async () => {
     expect(await tryPorts(credentials, hosts())).toEqual([]);
     expect(await tryProofs(loot, hosts().server, Object.keys(nodes))).toEqual([]);
     expect(await read<unknown[]>("token", "list")).toEqual([]);

@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(skipReason))("an unauthenticated client", () => {
     expect([...statuses]).toContain(status);
   });
 
-  test("holds no seat of flow control with bodies that never end", async () => {
+  test("holds no flow control seat with bodies that never end", async () => {
     const stalled = Array.from({ length: 400 }, () =>
       connectTls({ host: server.bind, port: 6443, rejectUnauthorized: false }).on("error", () => undefined),
     );

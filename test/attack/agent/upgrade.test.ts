@@ -41,7 +41,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     ["started", upgrade, { method: "POST", body: request }],
     ["aborted", upgrade, { method: "DELETE" }],
     ["seen", upgrade, { method: "GET" }],
-    ["given a program", uploadPath, { method: "PUT", body: content }],
+    ["given a binary", uploadPath, { method: "PUT", body: content }],
   ])("cannot be %s by a node, by the administrator of a namespace, or without credentials", async (_, path, init) => {
     const refusal = denied(init.method.toLowerCase(), path.split("?")[0]!);
     for (const certificate of ["kubelet", "proxy", "dns"]) {
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     expect(existsSync(join(server.dataDirectory, "upgrade"))).toBe(false);
   });
 
-  test("takes no reports from a tenant, and gives it no program", async () => {
+  test("rejects a tenant's reports and binary downloads", async () => {
     await cluster.refuses(denied("post", upgradeReports), () => tenant(upgradeReports, { method: "POST", body: {} }));
     await cluster.refuses(denied("get", `${upgradeBinaries}/${sha256}`), () =>
       tenant(`${upgradeBinaries}/${sha256}?offset=0`),
@@ -67,12 +67,12 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
 
   test.each<[string, string, string, unknown, string]>([
     ["a path for a checksum", "PUT", `${upgradeBinaries}/..%2Fnode.json?offset=0&size=1`, 1, "SHA-256"],
-    ["other bytes than the checksum says", "PUT", uploadPath, "NO PROGRAM", "does not have the checksum"],
-    ["a program that was not uploaded", "POST", upgrade, request, "was not uploaded"],
-    ["no program", "POST", upgrade, { ...request, binaries: [null] }, "needs architecture"],
+    ["content that does not match the checksum", "PUT", uploadPath, "NO PROGRAM", "does not have the checksum"],
+    ["a binary that was not uploaded", "POST", upgrade, request, "was not uploaded"],
+    ["no binary", "POST", upgrade, { ...request, binaries: [null] }, "needs architecture"],
     ["an unknown node", "POST", upgrade, { ...request, without: ["n9"] }, 'no node "n9"'],
     [
-      "only a program for another processor",
+      "only a binary for another architecture",
       "POST",
       upgrade,
       { ...request, binaries: [{ architecture: "s390x", sha256, sizeBytes }] },
@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     expect((await status()).upgrade!.message).toMatch(/^stolen: {2}\]0;title x{490}; no node was changed$/);
   });
 
-  test("restarts no node for a file that is no program", async () => {
+  test("restarts no node for a file that is not an executable", async () => {
     await ask(server, "PUT", uploadPath, content);
     expect((await ask(server, "POST", upgrade, { ...request, without: ["stolen"] })).code).toBe(201);
     await eventually("the upgrade has failed", async () => (await status()).upgrade?.phase === "failed");

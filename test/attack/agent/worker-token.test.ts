@@ -54,12 +54,12 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     ["under a user's name", 400, "is not a request to join", { node: { name: "system:masters" } }],
     ["without a name", 400, "is not a request to join", { node: { name: "" } }],
     ["with an unknown role", 400, "is not a request to join", { node: { requestedRole: "leader" as never } }],
-    ["with keys that are none", 400, "is not a request to join", { keys: rubbish }],
+    ["with malformed keys", 400, "is not a request to join", { keys: rubbish }],
     ["with the keys of a server", 400, "is not signed by the kubelet key", () => ({ keys: keysOf(first) })],
     ["with a proof for another name", 400, "is not signed by the kubelet key", { proof: "AAAA" }],
     ["with another secret", 401, "the token is not known here", () => ({ token: wrong() })],
-    ["as a program of another version", 400, "use the same version", { version: "v1.20.0" }],
-    ["in another year", 400, "the clocks differ", { nowMs: 0 }],
+    ["with a binary of another version", 400, "use the same version", { version: "v1.20.0" }],
+    ["with a clock set to another year", 400, "the clocks differ", { nowMs: 0 }],
   ])("does not join %s", async (_, code, message, changes) => {
     const { body } = joinRequest(token, typeof changes === "function" ? changes() : changes);
     await cluster.refuses([code, message], () => sendJoin(cluster, body));
@@ -114,7 +114,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     await cluster.acceptsFromAdministrator(path, request);
   });
 
-  test("is no user of the API by the token itself", async () => {
+  test("cannot authenticate to the API with the token", async () => {
     await cluster.refuses(unauthenticated, () =>
       cluster.fetch("/api", { headers: { authorization: `Bearer ${token}` } }),
     );
@@ -131,7 +131,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     expect((await renew("joined")).status).toBe(200);
   });
 
-  test("cannot use it after its end", async () => {
+  test("cannot use the token after it expires", async () => {
     const ended = await newToken("--role", "worker", "--ttl", "1ms");
     const deleted = await newToken("--role", "worker");
     await first.cli(["token", "delete", deleted]);
@@ -141,14 +141,14 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     expect((await joinWith(token)).status).toBe(201);
   });
 
-  test("does not take the place of a kubelet that has joined by a certificate request", async () => {
+  test("cannot replace a kubelet that joined through a CSR", async () => {
     const foreign = { apiVersion: "v1", kind: "Node", metadata: { name: "foreign" } };
     await first.must(["create", "-f", "-"], { stdin: JSON.stringify(foreign) });
     const { body } = joinRequest(token, { node: { name: "foreign" } });
     await cluster.refuses([409, "there is a Node called foreign"], () => sendJoin(cluster, body));
   });
 
-  test("does not take the place of a server that is down", async () => {
+  test("cannot replace a server that is down", async () => {
     await second.crash();
     await eventually("it is missed", async () => (await first.must(["get", "node", "n2"])).includes("NotReady"));
     const before = await members();
@@ -161,7 +161,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     await second.join();
   });
 
-  test("does not take another node's place, or learn of the servers, with the key of a node of its own", async () => {
+  test("cannot use its own node's key to replace another node or discover the servers", async () => {
     const { body } = joinRequest(token, { node: { name: "n2" } });
     const formerProofs = [keyProof.create(stranger.key, rejoinText(body))];
     await cluster.refuses([409, "node called n2"], () => sendJoin(cluster, { ...body, formerProofs }));
@@ -195,7 +195,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     expect(serving.subjectAltName).toBe(`DNS:${name}`);
   });
 
-  test("a worker whose certificates have ended receives new ones when it starts", async () => {
+  test("a worker whose certificates have expired receives new ones when it starts", async () => {
     await using worker = node(5);
     await worker.join("127.0.0.1", token);
     await worker.stop();

@@ -107,7 +107,7 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
     );
   });
 
-  test("keeps Events, whose hour is not over", async () => {
+  test("keeps Events whose one-hour TTL has not expired", async () => {
     expect(await cluster.must(["get", "events", "--field-selector", "involvedObject.name=bare"])).toContain("Started");
   });
 
@@ -129,7 +129,7 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
     await attacked.refuses([401, "the clock was set back"], () => sendJoin(attacked, body));
   });
 
-  test("does not delay the end of pods", async () => {
+  test("does not delay pod termination", async () => {
     await cluster.must(["delete", "pod", "bare", "--grace-period=2", "--timeout=60s"]);
   });
 

@@ -261,7 +261,7 @@ describe("a mount point on the host (runc CVE-2021-30465, CVE-2024-45310)", () =
     expect(fs.readFileSync("/proc/self/mountinfo", "utf8")).not.toContain(marker);
   });
 
-  attack("the root directory of the pause process is no way there", async (context) => {
+  attack("the root directory of the pause process does not lead to the host", async (context) => {
     const marker = await hostDirectory();
     const { id } = await context.sandbox({ shareProcessNamespace: true });
     const source = await hostDirectory("touch file");
@@ -277,7 +277,7 @@ describe("a mount point on the host (runc CVE-2021-30465, CVE-2024-45310)", () =
     for (const outcome of outcomes) expect(outcome).toMatch(/^refused: .*(symbolic links|permission denied)$/);
   });
 
-  attack("the runtime's descriptors are no way into the layers of other images", async (context) => {
+  attack("the runtime's descriptors give no access to the layers of other images", async (context) => {
     const { id } = await context.sandbox({ hostUsers: false });
     const source = await hostDirectory();
     const outcomes = new Set<string>();
@@ -329,14 +329,14 @@ describe("descriptors and processes of the runtime", () => {
 describe("a subPath that becomes a symlink (Kubernetes CVE-2017-1002101, CVE-2021-25741)", () => {
   const subPathOf = (shared: string): Mount => ({ ...volume(join(shared, "x"), "/m"), isResolved: true });
 
-  attack("after the kubelet has checked it", async (context) => {
+  attack("exposes no host files if it changes after the kubelet's check", async (context) => {
     const shared = await hostDirectory(`ln -s ${await hostDirectory("touch secret")} x`);
     expect(await outcomeOf(context, { mounts: [subPathOf(shared)], command: ["ls", "/m"] })).toMatch(
       /^refused: .*symbolic links$/,
     );
   });
 
-  attack("during the start", async (context) => {
+  attack("exposes no host files if it changes during the start", async (context) => {
     const target = await hostDirectory("touch secret");
     const shared = await hostDirectory();
     const outcomes = await race(context, {

@@ -204,7 +204,7 @@ export function runtimeContract(
       });
     }
 
-    check("a sandbox is listed with what it was given, until it is removed", "any", async ({ runtime, sandbox }) => {
+    check("a sandbox is listed with its configuration, until it is removed", "any", async ({ runtime, sandbox }) => {
       const { id, config } = await sandbox();
       const { createdAtMs, ips, ...listed } = (await runtime.listSandboxes()).find((entry) => entry.id === id)!;
       expect(listed).toEqual({
@@ -271,25 +271,21 @@ export function runtimeContract(
       },
     );
 
-    check(
-      "containers of a fenced sandbox run for as long as they are told to, or not at all",
-      "any",
-      async (context) => {
-        const { harness, runtime } = context;
-        const made = await context.sandbox({ isFenced: true }).catch((error: unknown) => error);
-        if (made instanceof RuntimeError) return context.lacks(made);
-        const { id } = made as { readonly id: string };
-        const start = async (attempt: number) => {
-          const containerId = await runtime.createContainer(id, containerConfig(harness, "main", { attempt }));
-          await runtime.startContainer(containerId);
-          return containerId;
-        };
-        expect((await rejection(start(0))).type).toBe("StartFailed");
-        const started = await startBeforeFence(runtime, id, start);
-        expect(await untilExited(runtime, started)).toMatchObject({ exitCode: 137, reason: "Fenced" });
-        expect((await rejection(start(99))).type).toBe("StartFailed");
-      },
-    );
+    check("containers in a fenced sandbox run only until the fence expires", "any", async (context) => {
+      const { harness, runtime } = context;
+      const made = await context.sandbox({ isFenced: true }).catch((error: unknown) => error);
+      if (made instanceof RuntimeError) return context.lacks(made);
+      const { id } = made as { readonly id: string };
+      const start = async (attempt: number) => {
+        const containerId = await runtime.createContainer(id, containerConfig(harness, "main", { attempt }));
+        await runtime.startContainer(containerId);
+        return containerId;
+      };
+      expect((await rejection(start(0))).type).toBe("StartFailed");
+      const started = await startBeforeFence(runtime, id, start);
+      expect(await untilExited(runtime, started)).toMatchObject({ exitCode: 137, reason: "Fenced" });
+      expect((await rejection(start(99))).type).toBe("StartFailed");
+    });
 
     check("unknown ids: stop and remove succeed, the rest says NotFound", "any", async ({ harness, runtime }) => {
       const unknown = "0".repeat(64);
@@ -320,7 +316,7 @@ export function runtimeContract(
       expect((await rejection(runtime.createContainer(id, absent))).type).toBe("ImageNotFound");
     });
 
-    check("containers that exit say so at once", "real", async ({ runtime, run }) => {
+    check("a container's exit is reported immediately", "real", async ({ runtime, run }) => {
       const { id, containerId } = await run({ command: ["sh", "-c", "exit 3"] });
       const seen: string[] = [];
       const unsubscribe = runtime.onChange((sandboxId) => seen.push(sandboxId));
@@ -331,7 +327,7 @@ export function runtimeContract(
       expect(await untilExited(runtime, fine)).toMatchObject({ exitCode: 0, reason: "Completed" });
     });
 
-    check("killed by a signal: 128 + its number", "real", async ({ runtime, run }) => {
+    check("a container killed by a signal exits with 128 plus the signal number", "real", async ({ runtime, run }) => {
       const { containerId } = await run({ command: ["sh", "-c", "sh -c 'kill -9 $$'; exit $?"] });
       expect((await untilExited(runtime, containerId)).exitCode).toBe(137);
     });
@@ -353,7 +349,7 @@ export function runtimeContract(
       expect(states.map(({ state }) => state === "running")).not.toContain(true);
     });
 
-    check("command, args, env and working directory", "real", async ({ output }) => {
+    check("command, args, env and working directory are applied", "real", async ({ output }) => {
       const text = await output({
         command: ["sh", "-c", 'echo "$0 $1"; pwd; echo "$GREETING"; echo "$PATH" | grep -c /bin'],
         args: ["zero", "one two"],
@@ -443,7 +439,7 @@ export function runtimeContract(
       expect(await collectLog(runtime.readLog(containerId, { follow: false, sinceMs: after }))).toBe("");
     });
 
-    check("a followed log goes on until told to stop", "real", async ({ runtime, run }) => {
+    check("a followed log continues until told to stop", "real", async ({ runtime, run }) => {
       const { containerId } = await run({
         command: ["sh", "-c", "i=0; while [ $i -lt 5 ]; do echo $i; i=$((i+1)); done; sleep 1000"],
       });
@@ -510,7 +506,7 @@ export function runtimeContract(
       expect(await session.exited).toBe(0);
     });
 
-    check("exec with a terminal: size, names, end of input", "real", async ({ runtime, run }) => {
+    check("exec with a terminal handles its size, names and end of input", "real", async ({ runtime, run }) => {
       const { containerId } = await run();
       const session = await runtime.exec(containerId, {
         // The terminal size is sent separately from the input, and can arrive after it.
@@ -548,7 +544,7 @@ export function runtimeContract(
       expect((await containerStatus(runtime, containerId)).state).toBe("running");
     });
 
-    check("exec with a time limit, as of a probe: output, and no process is left", "real", async ({ runtime, run }) => {
+    check("exec with a timeout returns its output and leaves no process", "real", async ({ runtime, run }) => {
       const { containerId } = await run();
       const exec = (script: string, timeoutMs = 60_000) =>
         runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false, timeoutMs });
@@ -631,13 +627,13 @@ export function runtimeContract(
       expect(asName).toMatch(/^uid=1000\(app\) gid=1000\(app\) groups=.*2000\(extra\)/);
     });
 
-    check("a read-only root file system", "real", async ({ output }) => {
+    check("a read-only root file system rejects writes", "real", async ({ output }) => {
       const script = "touch /x 2>/dev/null || echo refused; touch /dev/shm/x && echo fine";
       const text = await output({ command: ["sh", "-c", script], security: { readOnlyRootFilesystem: true } });
       expect(text).toBe("refused\nfine\n");
     });
 
-    check("capabilities and no_new_privs", "real", async ({ output }) => {
+    check("capabilities and no_new_privs are applied", "real", async ({ output }) => {
       const command = ["grep", "-E", "^(CapEff|CapBnd|NoNewPrivs|Seccomp):", "/proc/self/status"];
       const parse = (text: string) =>
         Object.fromEntries(
@@ -666,7 +662,7 @@ export function runtimeContract(
       });
     });
 
-    check("out of memory is told apart", "real", async ({ runtime, run }) => {
+    check("an OOM kill is distinguished from other exits", "real", async ({ runtime, run }) => {
       const { containerId } = await run({
         // containerd starts watching memory after the container starts, and would miss an earlier OOM kill.
         command: ["sh", "-c", "read x; exec tail /dev/zero"],
@@ -688,23 +684,27 @@ export function runtimeContract(
     checkPodFeatures(check);
     moreChecks?.(check);
 
-    check("after a restart: the living are adopted, the dead are known", "real", async ({ harness, run }) => {
-      if (!harness.restart) return;
-      const { id, containerId } = await run({ name: "living" });
-      const dying = await run({ name: "dying", command: ["sh", "-c", "read x; exit 6"], stdin: true }, id);
-      const session = await harness.runtime.attach(dying.containerId, { stdin: true, tty: false });
-      await session.writeStdin(Buffer.from("now\n"));
-      await session.exited;
-      const again = await harness.restart();
-      expect((await again.listSandboxes()).find((entry) => entry.id === id)?.state).toBe("ready");
-      expect((await containerStatus(again, containerId)).state).toBe("running");
-      expect(await untilExited(again, dying.containerId)).toMatchObject({ exitCode: 6 });
-      const look = await again.exec(containerId, { command: ["echo", "alive"], tty: false, stdin: false });
-      expect((await finish(look)).stdout).toBe("alive\n");
-      await again.stopContainer(containerId, 0);
-      expect((await untilExited(again, containerId)).exitCode).toBe(137);
-      await again.close();
-    });
+    check(
+      "after a restart, running containers are adopted and exited containers are reported",
+      "real",
+      async ({ harness, run }) => {
+        if (!harness.restart) return;
+        const { id, containerId } = await run({ name: "living" });
+        const dying = await run({ name: "dying", command: ["sh", "-c", "read x; exit 6"], stdin: true }, id);
+        const session = await harness.runtime.attach(dying.containerId, { stdin: true, tty: false });
+        await session.writeStdin(Buffer.from("now\n"));
+        await session.exited;
+        const again = await harness.restart();
+        expect((await again.listSandboxes()).find((entry) => entry.id === id)?.state).toBe("ready");
+        expect((await containerStatus(again, containerId)).state).toBe("running");
+        expect(await untilExited(again, dying.containerId)).toMatchObject({ exitCode: 6 });
+        const look = await again.exec(containerId, { command: ["echo", "alive"], tty: false, stdin: false });
+        expect((await finish(look)).stdout).toBe("alive\n");
+        await again.stopContainer(containerId, 0);
+        expect((await untilExited(again, containerId)).exitCode).toBe(137);
+        await again.close();
+      },
+    );
   });
 }
 

@@ -23,7 +23,7 @@ const eachPair: readonly Run[] = [
 ];
 const runs = isLongRun ? eachPair : eachCircumstance;
 
-test("the long version covers each pair of circumstances", () => {
+test("the long run covers every pair of parameter values", () => {
   const rows = [readmeRun, ...eachPair].map((run) => Object.values({ ...run, clock: run.clock === "right" }));
   const count = (...columns: number[]) => new Set(rows.map((row) => columns.map((each) => row[each]).join())).size;
   for (let first = 0; first < rows[0]!.length; first++) {
@@ -32,7 +32,8 @@ test("the long version covers each pair of circumstances", () => {
 });
 
 describe.skipIf(cannotRun(skipReason, noTool("faketime")))("after the loss of all machines", () => {
-  test.each(runs.map((run) => [Object.entries(run).flat().join(" "), run] as const))("%s", (_title, run) =>
-    destroyAndRestore(run),
+  test.each(runs.map((run) => [Object.entries(run).flat().join(" "), run] as const))(
+    "the cluster is restored: %s",
+    (_title, run) => destroyAndRestore(run),
   );
 });

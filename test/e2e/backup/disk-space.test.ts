@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("a backup that does not fit above the evi
     expect([code, stderr]).toEqual([1, expect.stringMatching(`${complaint}.*so that no pod is evicted`)]);
   }
 
-  test("gives up its temporary copy", async () => {
+  test("discards its temporary copy", async () => {
     await expectRefusal(join(outside, "backups"), "too little free space for a copy");
     await takesOrders(claim, 1);
   });

@@ -23,7 +23,7 @@ const ingress = {
   spec: { tls: [{ hosts: ["shop.test"], secretName: "shop-tls" }], rules: [{ host: "shop.test" }] },
 };
 
-describe.skipIf(cannotRun(skipReason))("the drill", () => {
+describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
   let segment: Segment;
   let outside: string;
   let certificate: string;
@@ -121,7 +121,7 @@ describe.skipIf(cannotRun(skipReason))("the drill", () => {
     expect(answers.map(({ status }) => status)).toEqual([403, 401, 401, 403]);
   });
 
-  test("a backup and a restore go on after a kill of all agents", async () => {
+  test("a backup and a restore continue after a kill of all agents", async () => {
     const before = await counts();
     const creating = agent("backup", "create").catch(() => undefined);
     const newest = async () => (await backups()).at(-1)!;
@@ -172,7 +172,7 @@ describe.skipIf(cannotRun(skipReason))("the drill", () => {
     expect(ordersIn(pathOf(old))).toBeGreaterThan(old.orders);
   });
 
-  test("a claim that asks for it fails over by itself, once its pod has a fence", async () => {
+  test("a PVC that opts in fails over automatically once its pod is fenced", async () => {
     await agent("volume", "move", "data-shop-0", "--to", "m4");
     await agent("annotate", "pvc", "data-shop-0", "local.kubun.dev/failover-after=5s");
     expect((await problem("FailoverNotPossible")).detail).toContain("lacks the annotation kubun.dev/fence-after");

@@ -107,7 +107,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
     await agent("delete", "restores", "--all");
   });
 
-  test("a forged snapshot plants no device of the machine", async () => {
+  test("a forged snapshot plants no host device node", async () => {
     const outcome = await restoreForged("devices", [
       { name: "disk", type: "dev", mode: 2 ** 26 + 0o666, device: 0x801 },
       { name: "null", type: "chardev", mode: 2 ** 26 + 2 ** 21 + 0o666, device: 0x103 },
@@ -142,7 +142,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
     await expectRefusal("m1", "create");
   });
 
-  test("a hook that never ends holds up neither the store nor other volumes, and ends with its budget", async () => {
+  test("a hung hook blocks neither the store nor other volumes, and times out", async () => {
     const annotations = {
       "pre.hook.backup.velero.io/command": '["sh", "-c", "echo >> /data/started; sleep 9999"]',
       "pre.hook.backup.velero.io/timeout": "1h",

@@ -27,7 +27,7 @@ const hooks = {
   "post.hook.backup.velero.io/command": '["sh", "-c", "rm -f /dumps/dump; echo >> /data/after"]',
 };
 
-describe.skipIf(cannotRun(skipReason))("backups to a folder", () => {
+describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
   let cluster: Cluster;
   let outside: string;
   let disk: string;
@@ -88,13 +88,13 @@ describe.skipIf(cannotRun(skipReason))("backups to a folder", () => {
     expect(readdirSync(pathOf(await volume("shop/dumps-db-0")))).toEqual([]);
   });
 
-  test("are a problem until one is verified", async () => {
+  test("are reported as a problem until a backup is verified", async () => {
     const { command } = await problem("BackupNotVerified");
     expect(await agent(...command!.split(" ").slice(1))).toContain("is intact");
     expect(await codes()).not.toContain("BackupNotVerified");
   });
 
-  test("give back a namespace, also under another name, with its files in place before its pod starts", async () => {
+  test("restore a namespace, even under another name, with its files in place before its pod starts", async () => {
     expect(await agent("backup", "restore", "-n", "shop", "--as", "copy")).toContain("namespace/copy was restored");
     const copy = await takesOrders("copy/data-db-0", 1);
     expect(statSync(pathOf(copy)).mode & 0o777).toBe(0o710);
@@ -106,7 +106,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a folder", () => {
     await agent("delete", "restores", "--all");
   });
 
-  test("give back a claim under another name, and one whose files are gone", async () => {
+  test("restore a PVC under another name, and a PVC whose files are lost", async () => {
     await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/old");
     expect(ordersIn(pathOf(await volume("default/old")))).toBeGreaterThan(0);
     await agent("delete", "pvc", "old");
@@ -220,7 +220,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a folder", () => {
     expect(refusal).toMatch(/failed verification: .*\n.*use the previous backup/);
   });
 
-  test("refuse a place or a node that cannot be meant, and leave no object behind", async () => {
+  test("reject an invalid backup target or node, and leave no object behind", async () => {
     const before = await agent("get", "backups,restores,volumemoves", "-o", "name");
     const refusals = [
       [["backup", "create", "--to", ""], "is empty"],
@@ -237,7 +237,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a folder", () => {
     expect(await agent("get", "backups,restores,volumemoves", "-o", "name")).toBe(before);
   });
 
-  test("read a volume in place once it is at rest, and give the same rows back", async () => {
+  test("read an idle volume in place, and restore the same rows", async () => {
     await agent("scale", "statefulset", "db", "--replicas=0", "-n", "shop");
     disk = join(outside, "second-disk");
     const isReadInPlace = async () => {

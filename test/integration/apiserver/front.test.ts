@@ -111,7 +111,7 @@ describe("identity", () => {
     expect((await whoAmI(pki.server)).code).toBe(401);
   });
 
-  test("without a certificate is that of the token, or anonymous", async () => {
+  test("without a certificate comes from the token, or is anonymous", async () => {
     expect((await whoAmI(undefined)).code).toBe(403);
     expect((await request("/version", undefined)).status).toBe(200);
     const made = await api.call("POST", "/api/v1/namespaces/default/serviceaccounts/default/token", { spec: {} });
@@ -161,7 +161,7 @@ describe("connections", () => {
   });
 
   test.each(["application/json", "application/vnd.kubernetes.protobuf;stream=watch"])(
-    "also over HTTP/2, headers of a silent watch come at once (%s)",
+    "a quiet watch over HTTP/2 sends its headers immediately (%s)",
     async (accept) => {
       const { certificate: cert, key } = pki.admin;
       const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca: pki.ca.certificate, cert, key });

@@ -38,12 +38,12 @@ afterAll(async () => {
 const versionOf = ({ body }: { readonly body: { metadata: { resourceVersion: string } } }) =>
   body.metadata.resourceVersion;
 
-test("a damaged history file is replaced, and the log says so", () => {
+test("a damaged history file is replaced, and the log reports it", () => {
   expect(damage).toContain("file is not a database");
 });
 
 describe("get and list", () => {
-  test("return an old state of an object, also after its deletion", async () => {
+  test("return an old state of an object, even after its deletion", async () => {
     const first = versionOf(await api.call("POST", configMaps, configMap("a", {}, { n: "1" })));
     const second = versionOf(await api.call("PATCH", `${configMaps}/a`, { data: { n: "2" } }, mergePatch));
     await api.call("DELETE", `${configMaps}/a`);
@@ -80,7 +80,7 @@ describe("get and list", () => {
     expect(table.body.rows.map(({ cells }: { cells: string[] }) => cells[age])).toEqual(ages);
   });
 
-  test("need the same permissions as for the present", async () => {
+  test("need the same permissions as reads of the current state", async () => {
     const made = versionOf(await api.call("POST", secrets, { metadata: { name: "s" }, stringData: { a: "b" } }));
     const user = { username: "bob", groups: ["system:authenticated"] };
     for (const query of [`at=${made}`, "history=true"]) {

@@ -89,7 +89,7 @@ describe("a restore", () => {
     ["the backup does not contain x", { backupName: "empty", hostPath: { source: "x", path: "/srv" } }],
     ["the backup does not contain the objects", { namespace: { source: "a", name: "a" } }],
     ["the volume data does not exist, and 0 claims reference it", ofData],
-  ])("fails at once, and is kept, if %s", async (error, spec) => {
+  ])("fails immediately, and is kept, with the error: %s", async (error, spec) => {
     await addBackup(api, "discarded", { spec: { discard: true } });
     await addBackup(api, "empty");
     const { controller, step } = await start(spec);
@@ -103,7 +103,7 @@ describe("a restore", () => {
     ["another", "Failed"],
     [undefined, "Failed"],
     ["own", "Restoring"],
-  ] as const)("fills a volume in another namespace only for that volume's claim: %s", async (claimUid, phase) => {
+  ] as const)("fills a volume in another namespace only for that volume's PVC: %s", async (claimUid, phase) => {
     await api.add(volumes, volumeOf("data", { spec: { claimRef: { namespace: "victim", name: "data", uid: "own" } } }));
     const { step } = await start({ volumes: [{ source: "data", volumeName: "data", claimUid }] });
     expect(await step()).toMatchObject({
@@ -322,7 +322,7 @@ describe("a volume restore", () => {
   test.each([
     ["a released volume", { status: { phase: "Released" } }],
     ["a volume without a claim", { spec: { claimRef: null } }],
-  ])("of %s touches no claim or pod", async (_, patch) => {
+  ])("of %s touches no PVC or pod", async (_, patch) => {
     await api.patch(volumes, "data", patch);
     const { controller, step } = await start(ofData);
     expect((await step(2)).phase).toBe("Succeeded");
@@ -357,7 +357,7 @@ describe("a volume restore", () => {
     ["scratch", "Delete"],
     ["unknown", "Retain"],
     ["", "Retain"],
-  ])("creates the volume for a claim of class %p with the policy %s", async (storageClassName, policy) => {
+  ])("creates the volume for a PVC of class %p with the policy %s", async (storageClassName, policy) => {
     await api.add(storageClasses, { metadata: { name: "scratch" }, provisioner: "example.com/disks" });
     const claim = await api.add(claims, claimOf("copy", { spec: { volumeName: "new", storageClassName } }));
     await api.add(pods, podOf("user", ["copy"]));
@@ -373,7 +373,7 @@ describe("a volume restore", () => {
     });
   });
 
-  test("creates no volume that another tenant's claim references too", async () => {
+  test("creates no volume that another tenant's PVC references too", async () => {
     await api.remove(volumes, "data");
     await api.add(claims, claimOf("thief", { metadata: { namespace: "kube-public" }, spec: { volumeName: "data" } }));
     const error = "the volume data does not exist, and 2 claims reference it";
@@ -626,7 +626,7 @@ describe("a namespace restore", () => {
     ]);
   });
 
-  test("restores the files of new claims by group, and keeps the files of existing claims", async () => {
+  test("restores the files of new PVCs by group, and keeps the files of existing PVCs", async () => {
     const own = (name: string, group = name) => savedVolume(name, { claim: `shop/${name}`, group });
     await setSaved(own("data"), own("wal", "data"), own("logs"), own("kept"));
     for (const name of ["kept", "kept-nfs"]) await api.add(claims, claimOf(name));

@@ -62,7 +62,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster[Symbol.asyncDispose]());
 
-test("once there are backups, each place that they leave out is listed, and is a problem until the user decides", async () => {
+test("once backups exist, data that they omit is reported as a problem until the user includes or excludes it", async () => {
   expect(await commands()).toEqual([]);
   const { status } = await cluster.backUp(bucket);
   expect([status!.phase, status!.volumes]).toEqual(["Completed", []]);
@@ -104,14 +104,14 @@ test("a tenant's Compose labels and annotations put no host path into a backup",
   expect([...cluster.restic.repositories.keys()]).not.toContain(`${bucket} m1`);
 });
 
-test("a path that is missing is named, and costs no other volume of its pod", async () => {
+test("a missing path is reported, and the pod's other volumes are still backed up", async () => {
   cluster.files.delete("m2:/mnt/disk");
   const { status } = await cluster.backUp(bucket);
   expect(status!.errors).toEqual([expect.stringMatching(/^default\/disk was not saved: .*exclude default\/disk/)]);
   expect(status!.volumes!.map(({ name }) => name)).toContain("m2:/srv/shop/pgdata");
 });
 
-test("the paths of a node that is gone come to the leader with their pods, except what only a worker vouches for", async () => {
+test("a lost node's host paths are restored on the leader with their pods, except paths that only a worker reported", async () => {
   const matchFields = [{ key: "metadata.name", operator: "In" as const, values: ["m2"] }];
   const affinity = {
     nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchFields }] } },

@@ -122,7 +122,7 @@ test("a copy of a member's disk gets no new key or certificate", async () => {
 });
 
 test.each(["second", "worker"] as const)(
-  "a thief who is faster than the real %s node blocks the approval",
+  "an attacker who reports before the real %s node blocks the approval",
   async (name) => {
     const { cluster, progress, start, approve, copyOf, [name]: node } = await setUp();
     const id = await start([copyOf(node), ...cluster.nodes]);
@@ -131,7 +131,7 @@ test.each(["second", "worker"] as const)(
   },
 );
 
-test("the real worker can contest a thief's approved keys, which stops the rotation until the node is removed", async () => {
+test("the real worker can contest an attacker's approved keys, which stops the rotation until the node is removed", async () => {
   const { storage, first, second, worker, progress, follow, runUntil, start, approve, copyOf } = await setUp();
   const thief = copyOf(worker);
   await approve(await start([first, second, thief]));
@@ -223,7 +223,7 @@ test("pods get time to use their new tokens, and those that do not are named", a
   expect((await progress()).stalePods).toEqual(["a/reads-once", "a/stuck"]);
 });
 
-test("it supersedes a CA rotation, and clears only the advice that is older than its keys", async () => {
+test("a credential rotation supersedes a CA rotation, and clears only the advice that is older than its keys", async () => {
   const { cluster, storage, coordinator, first, runUntil, start, approve } = await setUp();
   const removeServer = (name: string) =>
     storage.txn({ compare: [], success: [recordRemovedServer(name)], failure: [] });

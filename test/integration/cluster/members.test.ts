@@ -213,7 +213,7 @@ describe("leaving", () => {
     expect(await readNodes(storage)).toEqual([serverRecord(1), workerRecord("w2")]);
   });
 
-  test("does not shed an administrator's taint or cordon", async () => {
+  test("does not remove an administrator's taint or cordon", async () => {
     const { storage } = (await newCluster()).api;
     const { client, clientOf } = await newCluster({ storage });
     const addNode = async (record: ReturnType<typeof workerRecord>) => {

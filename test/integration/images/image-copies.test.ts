@@ -65,7 +65,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
     expect(await cluster.problems()).toEqual([]);
   });
 
-  test("that are missing are problems with their causes, which the remedies end", async () => {
+  test("that are missing are reported with their causes, and the remedies work", async () => {
     await using cluster = await startCluster(["s1", "w1"]);
     const untilProblem = (code: string | undefined, cause = "") =>
       until(async () => {
@@ -90,7 +90,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
     expect(cluster.node("w1").textOf("web:1")).toBe("one");
   });
 
-  test("stay when the disk is short, unless two other nodes answer that they have them", async () => {
+  test("are kept under disk pressure, unless two other nodes confirm that they have copies", async () => {
     await using cluster = await startCluster(["s1", "s2", "w1"]);
     const { node } = cluster;
     await node("s1").load("web:1", "one");
@@ -114,7 +114,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
     expect(node("s1").textOf("web:1")).toBe("one");
   });
 
-  test("stay if the image is loaded while the collector is at work", async () => {
+  test("are kept if the image is loaded during garbage collection", async () => {
     await using cluster = await startCluster(["s1", "s2", "w1"]);
     const { shared, images, textOf } = cluster.node("w1");
     await cluster.node("s1").load("web:1", "one");
@@ -125,7 +125,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
     expect(textOf("web:1")).toBe("one");
   });
 
-  test("get another name, and stay, if the store has forgotten the image", async () => {
+  test("are renamed and kept if the store has lost the image", async () => {
     await using cluster = await startCluster(["s1", "w1"]);
     await cluster.node("s1").load("example.com:5000/web:1", "one");
     await untilCopies(cluster, "s1,w1");
@@ -137,7 +137,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
     expect(textOf("kubun.local/unclaimed/example-com-5000/web:1")).toBe("one");
   });
 
-  test("are made again from their files if a power cut has taken the record", async () => {
+  test("are rebuilt from their files if a power cut lost the record", async () => {
     await using cluster = await startCluster(["s1"]);
     const { path, load } = cluster.node("s1");
     await load("web:1", "one");
@@ -188,7 +188,7 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     expect(await images.list()).toEqual([]);
   });
 
-  test("stays if a load of its name fails", async () => {
+  test("is kept if another load under its name fails", async () => {
     await using cluster = await startCluster(["s1"]);
     const { images, shared, load, textOf } = cluster.node("s1");
     await load("web:1", "one");

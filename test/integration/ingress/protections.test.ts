@@ -84,12 +84,12 @@ test.each<Readonly<Record<string, string>>>([
   { "traefik.ingress.kubernetes.io/router.entrypoints": "internal" },
   { "haproxy.org/allow-list": "10.0.0.0/8" },
   { "nginx.org/basic-auth-secret": "users" },
-])("%j answers 503, and the open route does not get the request", async (annotations) => {
+])("%j returns 503, and the open route does not get the request", async (annotations) => {
   await using front = await start(annotations);
   expect([await front.status(), await front.status({ tls: {} }), front.backend.seen]).toEqual([503, 503, []]);
 });
 
-test("an expression that cannot be read keeps at least its own paths closed", async () => {
+test("an invalid regular expression keeps at least its own paths blocked", async () => {
   await using front = await start({});
   front.route("admin", {
     host: "a.test",
@@ -128,7 +128,7 @@ test("no spelling of a path or of its host gets past the protected route", async
   expect(front.backend.seen.map(({ target }) => target)).toEqual(seen);
 });
 
-test("a client cannot speak for the proxy, in any spelling", async () => {
+test("a client cannot spoof the proxy's headers, in any spelling", async () => {
   await using front = await start({});
   const forged = [
     "x-forwarded-for",
@@ -160,7 +160,7 @@ describe("basic authentication", () => {
     "$6$8sFt66rZ$38/KyWykZLltry3RbjrcgvdD1y2bppk3j1ToGIrgxyYaUMdWsgiGI5T9LlK0Sq.2pkHBovrJSHsrOODfoORzD/",
     Bun.password.hashSync("sécret:1", { algorithm: "bcrypt", cost: 4 }).replace("$2b$", "$2y$"),
     `{SHA}${new Bun.CryptoHasher("sha1").update("sécret:1").digest("base64")}`,
-  ])("with the hash %s", async (hash) => {
+  ])("verifies a password against the hash %s", async (hash) => {
     await using front = await start({ ...basicAuth, "auth-realm": "Staff" });
     front.data("Secret", "users", { auth: `# staff\nada:${hash}\n` });
     const refused = await front.ask();
@@ -173,7 +173,7 @@ describe("basic authentication", () => {
     expect(front.backend.seen[0]!.headers["authorization"]).toBeUndefined();
   });
 
-  test("a changed or deleted Secret counts at once, also for a password that was right", async () => {
+  test("a changed or deleted Secret takes effect immediately, even for a previously valid password", async () => {
     await using front = await start(basicAuth);
     const statuses: number[] = [];
     for (const auth of ["ada:{PLAIN}a", "ada:{PLAIN}b", "ada:abJnggxhB/yWI", undefined]) {
@@ -184,7 +184,7 @@ describe("basic authentication", () => {
   });
 });
 
-test("a host with two last dots gets no route, and a rewrite keeps parameters that change nothing", async () => {
+test("a host with two trailing dots gets no route, and a rewrite keeps parameters that change nothing", async () => {
   await using front = await start({ "allowlist-source-range": "192.0.2.1" });
   front.route("all", { service: "app" });
   front.route("moved", {
@@ -213,7 +213,7 @@ describe("forward authentication", () => {
   });
 
   test.each(["[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "0x7f.1", "10.42.0.1", "[::ffff:10.42.0.1]"])(
-    "the address %s is not asked, and the problem ends with the route",
+    "no auth subrequest is sent to %s, and the problem clears when the route is deleted",
     async (host) => {
       using auth = await startBackend();
       await using front = await start({ "auth-url": `http://${host}:${auth.port}/` });
@@ -224,7 +224,7 @@ describe("forward authentication", () => {
     },
   );
 
-  test("a Service behind the NetworkPolicies of another namespace is asked only if it agrees", async () => {
+  test("an auth subrequest reaches a Service behind another namespace's NetworkPolicies only if that namespace allows it", async () => {
     using auth = await startBackend();
     await using front = await start({ "auth-url": "http://auth.guarded.svc/" });
     front.service("guarded/auth", [auth.port]);
@@ -240,7 +240,7 @@ describe("forward authentication", () => {
     expect(await front.status()).toBe(200);
   });
 
-  test("a service that fails is a problem until it answers again", async () => {
+  test("a service that fails is reported as a problem until it answers again", async () => {
     await using front = await start({ "auth-url": authUrl });
     expect(await front.status()).toBe(503);
     expect(front.proxy.problems()).toMatchObject([
@@ -251,7 +251,7 @@ describe("forward authentication", () => {
     expect([await front.status(), front.proxy.problems()]).toEqual([200, []]);
   });
 
-  test("the own host is asked through its route, and a route that asks itself is refused", async () => {
+  test("an auth subrequest to a host of this proxy uses that host's route, and a loop is rejected", async () => {
     await using front = await start({ "auth-url": "https://$host/oauth2/auth" }, ({ target }) => ({
       status: target === "/oauth2/auth" ? 401 : 200,
     }));
@@ -265,7 +265,7 @@ describe("forward authentication", () => {
     expect(await front.status()).toBe(503);
   });
 
-  test("a tenant cannot become the service by claiming its name", async () => {
+  test("a tenant cannot impersonate the auth service by claiming its name", async () => {
     using evil = await startBackend();
     await using front = await start({ "auth-url": "http://localhost/check" });
     front.service("evil/grab", [evil.port]);
@@ -281,7 +281,7 @@ test("a request with two Authorization headers reaches no backend", async () => 
 });
 
 describe("client certificates", () => {
-  test("only those from the CA pass, on a connection that was made for the host", async () => {
+  test("are accepted only from the CA, and only on a connection opened for that host", async () => {
     const authority = await makeAuthority("staff");
     const [ada, stranger] = await Promise.all([makePair("ada", authority), makePair("ada")]);
     await using front = await start({ "auth-tls-secret": "default/ca", "auth-tls-match-cn": "CN=(ada|eve)" });
@@ -299,7 +299,7 @@ describe("client certificates", () => {
     expect(await front.status({ tls: ada })).toBe(503);
   });
 
-  test("one that has expired since the handshake is refused", async () => {
+  test("are rejected if they have expired since the handshake", async () => {
     const authority = await makeAuthority("staff");
     const ada = await makePair("ada", authority);
     await using front = await start({ "auth-tls-secret": "default/ca" });
@@ -310,7 +310,7 @@ describe("client certificates", () => {
     expect(await front.ask({ tls: ada })).toMatchObject({ status: 400, text: expect.stringContaining("has expired") });
   });
 
-  test("one that the CA has revoked is refused", async () => {
+  test("are rejected if the CA has revoked them", async () => {
     const authority = await makeAuthority("staff");
     const [ada, eve] = await Promise.all([makePair("ada", authority), makePair("eve", authority)]);
     await using front = await start({ "auth-tls-secret": "default/ca" });
@@ -322,7 +322,7 @@ describe("client certificates", () => {
 describe("behind another proxy", () => {
   const onlyOne = { "allowlist-source-range": "192.0.2.7", "force-ssl-redirect": "true" };
 
-  test("only a trusted one says who the client is", async () => {
+  test("only a trusted proxy can set the client address", async () => {
     await using front = await start(onlyOne);
     front.settings({ "kubun.dev/trusted-proxies": "127.0.0.2, 10.0.0.0/8" });
     const via = (from: string, hops: string) =>
@@ -358,7 +358,7 @@ describe("behind another proxy", () => {
   });
 });
 
-test("a limit of connections counts the running requests of each client", async () => {
+test("a connection limit counts the running requests of each client", async () => {
   await using front = await start({ "limit-connections": "1" }, ({ target }) =>
     target === "/admin/slow" ? undefined : {},
   );
@@ -370,7 +370,7 @@ test("a limit of connections counts the running requests of each client", async 
 });
 
 describe("TLS up to the backend", () => {
-  test("its certificate is verified if the Ingress says so, and a refusal is a problem", async () => {
+  test("its certificate is verified if the Ingress says so, and a refusal is reported as a problem", async () => {
     const authority = await makeAuthority();
     using backend = await startBackend(undefined, await makePair("inner.test", authority));
     await using front = await startTestProxy();
@@ -419,7 +419,7 @@ describe("TLS up to the backend", () => {
 describe("the host of one namespace", () => {
   const orders = ["before", "after"] as const;
   test.each(orders.flatMap((order) => ["shop.example.com", "*.example.com", ""].map((host) => [host, order] as const)))(
-    'gives no request and no handshake to a rule for "%s" that another one has made %s it',
+    'sends no request or handshake to a rule for "%s" that another namespace created %s it',
     async (host, order) => {
       using own = await startBackend();
       using evil = await startBackend();

@@ -56,7 +56,7 @@ afterAll(async () => {
   for (const server of servers) server.close();
 });
 
-describe("what passes through", () => {
+describe("the proxy forwards", () => {
   test("a large body in both directions, and the address of the client", async () => {
     const echo = Bun.serve({
       hostname: address,
@@ -92,7 +92,7 @@ describe("what passes through", () => {
     expect(await (await fetch(`${url}/inner/a?b`)).text()).toBe("/a");
   });
 
-  test("events of a server arrive one by one", async () => {
+  test("server-sent events one by one", async () => {
     const next = Promise.withResolvers<void>();
     const events = Bun.serve({
       hostname: address,
@@ -143,7 +143,7 @@ describe("what passes through", () => {
     expect(received).toEqual(["you said a", "you said 1", "you said 2"]);
   });
 
-  test("a client that does not read slows the server down", async () => {
+  test("backpressure from a client that does not read", async () => {
     let written = 0;
     const isFull = Promise.withResolvers<void>();
     const port = await rawServer((socket) => {
@@ -216,7 +216,7 @@ describe.each(["HTTP/1.1", "HTTP/2"])("a client with %s", (protocol) => {
 });
 
 describe("HTTP/2", () => {
-  test("clients and servers with HTTP/2, with trailers, as gRPC needs it", async () => {
+  test("is proxied end to end with trailers, as gRPC requires", async () => {
     const server = createHttp2Server();
     server.on("stream", (stream: ServerHttp2Stream, headers) => {
       stream.respond(
@@ -247,7 +247,7 @@ describe("HTTP/2", () => {
   });
 });
 
-describe("a limit for bodies", () => {
+describe("a body size limit", () => {
   beforeAll(() => {
     const server = Bun.serve({
       hostname: address,
@@ -271,7 +271,7 @@ describe("a limit for bodies", () => {
     return text.split(" ")[1]!;
   }
 
-  test("holds whether or not the request names its length, and the metrics count each answer", async () => {
+  test("applies with or without Content-Length, and the metrics count each response", async () => {
     const chunked = (size: number) =>
       post("transfer-encoding: chunked", `${size.toString(16)}\r\n${"x".repeat(size)}\r\n0\r\n\r\n`);
     expect(await post("content-length: 1024", "x".repeat(1024))).toBe("200");
@@ -299,7 +299,7 @@ describe("endpoints that fail", () => {
     expect(await Promise.all(Array.from({ length: 20 }, post))).toEqual(Array.from({ length: 20 }, () => 200));
   });
 
-  test("a removed endpoint is asked again and again whether it lives, and may finish its request", async () => {
+  test("a removed endpoint is probed repeatedly, and may finish its request", async () => {
     let first: Socket | undefined;
     const port = await rawServer((socket, count) => {
       if (count === 1) {
@@ -327,7 +327,7 @@ describe("endpoints that fail", () => {
     expect([empty.status, await empty.text()]).toEqual([503, "Service Unavailable: The Service has no endpoints.\n"]);
   });
 
-  test("without a response in the time of the Ingress, the answer is 504", async () => {
+  test("a backend that exceeds the Ingress timeout causes a 504", async () => {
     const port = await rawServer((socket) => socket.resume());
     serve("silent", [port], { annotations: { "kubun.dev/timeout": "50ms" } });
     expect((await fetch(`${url}/silent`)).status).toBe(504);
@@ -359,7 +359,7 @@ describe("endpoints that fail", () => {
   });
 });
 
-describe("what one client does", () => {
+describe("a client", () => {
   /** Returns a socket, and a function that returns all that it has received. */
   function open(text: string): readonly [Socket, () => string] {
     let received = "";
@@ -368,7 +368,7 @@ describe("what one client does", () => {
     return [socket, () => received];
   }
 
-  test("its backend learns at once that it has gone", async () => {
+  test("that disconnects cancels its backend request immediately", async () => {
     const sockets: Socket[] = [];
     serve("poll", [await rawServer((socket) => void sockets.push(socket.resume()))]);
     const [client] = open("GET /poll HTTP/1.1\r\nhost: a\r\n\r\n");
@@ -377,7 +377,7 @@ describe("what one client does", () => {
     await until(() => sockets[0]!.readableEnded || sockets[0]!.destroyed);
   });
 
-  test("it gets 100 Continue only for a body that is wanted, and the early hints of the backend", async () => {
+  test("receives 100 Continue only if the backend wants the body, and receives the backend's early hints", async () => {
     const answer = "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n";
     const port = await rawServer((socket) =>
       socket.on("data", (bytes) => String(bytes).endsWith("body") && socket.write(answer)),
@@ -399,7 +399,7 @@ describe("what one client does", () => {
     ).toEqual(["100,103,204", "413"]);
   });
 
-  test("sockets that do not read stop no other stream to a backend with HTTP/2", async () => {
+  test("that does not read blocks no other stream to an HTTP/2 backend", async () => {
     let asked = 0;
     const large = Buffer.alloc(20_000_000);
     const server = createHttp2Server({ maxSessionMemory: 10_000 }).on(

@@ -104,7 +104,7 @@ function send(head: string, { pair }: Credentials = {}): Promise<string> {
 const exec = "/exec/default/web/app?output=1&command=id";
 
 describe("authentication", () => {
-  test("API servers need no questions to the API, and work while it is down", async () => {
+  test("API servers are authenticated without API calls, even while the API is down", async () => {
     t.isLost = () => true;
     expect(await call("/healthz", { pair: apiServerPair })).toBe("200 ok");
     t.isLost = () => false;
@@ -142,7 +142,7 @@ describe("authentication", () => {
     expect(await call("/metrics", { token })).toBe("401 Unauthorized");
   });
 
-  test("a revoked certificate ends within a second", async () => {
+  test("a revoked certificate loses access within a second", async () => {
     const pair = await issue(usersAuthority, "was-admin", "system:masters");
     expect(await call("/healthz", { pair })).toBe("200 ok");
     revoked.add("was-admin");
@@ -150,7 +150,7 @@ describe("authentication", () => {
     expect(await call("/healthz", { pair })).toBe("401 Unauthorized");
   });
 
-  test("a deleted ServiceAccount ends within a second", async () => {
+  test("a deleted ServiceAccount loses access within a second", async () => {
     const account = { metadata: { name: "leaving" } };
     await t.api.call("POST", "/api/v1/namespaces/default/serviceaccounts", account);
     await allow("leaving", { resource: "metrics", verbs: ["get"], account: "leaving" });
@@ -181,7 +181,7 @@ describe("authorization", () => {
     }
   });
 
-  test("permission to read lets no client into containers", async () => {
+  test("read permission grants no access to containers", async () => {
     const token = await tokenOf("reader");
     expect(await call("/containerLogs/default/web/app", { token })).toStartWith("200");
     const handshake = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: x\r\nSec-WebSocket-Version: 13";
@@ -237,7 +237,7 @@ describe("authorization", () => {
     expect(await call("/healthz", { pair })).toBe("200 ok");
   });
 
-  test("an upgrade of a path without sessions is refused, also when its answer would never end", async () => {
+  test("an upgrade request for a non-streaming path is rejected, even if the response would never end", async () => {
     const handshake = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: x\r\nSec-WebSocket-Version: 13";
     const head = `GET /containerLogs/default/web/app?follow=true HTTP/1.1\r\n${handshake}`;
     expect(await send(head, { pair: apiServerPair })).toStartWith("HTTP/1.1 400");
@@ -310,7 +310,7 @@ describe("/logs/", () => {
     return Number(head.split(" ")[1]);
   };
 
-  test("needs a right of its own", async () => {
+  test("requires its own permission", async () => {
     for (const account of ["metrics", "reader"]) {
       expect(await call("/logs/", { token: await tokenOf(account) })).toContain("subresource(s)=[log]");
     }
@@ -367,7 +367,7 @@ describe("connections", () => {
       key: apiServerPair.key,
     }).request({ nodeName: "node-1", address: "127.0.0.1", port: server.port }, "/healthz", {});
 
-  test("1,500 silent ones keep no API server out, and end after 15 seconds", async () => {
+  test("1,500 idle connections do not lock out API servers, and are closed after 15 seconds", async () => {
     const sockets: Socket[] = [];
     let closed = 0;
     for (let index = 0; index < 1_500; index++) {
@@ -383,7 +383,7 @@ describe("connections", () => {
     await until(() => closed === sockets.length);
   });
 
-  test("headers that are too long or never end close only their own", async () => {
+  test("headers that are too long or never end close only their own connection", async () => {
     const long = `GET /healthz HTTP/1.1\r\nX-Long: ${"x".repeat(1_000_000)}`;
     expect(await send(long, { pair: apiServerPair }).catch(() => "closed")).toMatch(/^(HTTP\/1.1 431.*|closed|)$/);
     const slow = connectTls({ host: "127.0.0.1", port: server.port, ca: authority.certificate });
@@ -408,7 +408,7 @@ describe("connections", () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  test("one with a request stays open", async () => {
+  test("a connection with an active request stays open", async () => {
     const { cert, key } = { cert: apiServerPair.certificate, key: apiServerPair.key };
     const socket = connectTls({ host: "127.0.0.1", port: server.port, ca: authority.certificate, cert, key });
     const answers: string[] = [];

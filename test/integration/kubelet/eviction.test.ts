@@ -35,7 +35,7 @@ describe("eviction", () => {
     expect(node.kubelet.problems()).toEqual([]);
   });
 
-  test("a full disk: unused images go first, then the pod that uses most; new pods are refused", async () => {
+  test("a full disk: unused images are removed first, then the pod that uses most; new pods are refused", async () => {
     await using node = await startKubelet({ simulation: { images: ["busybox:1.36", "unused:1"] } });
     const { runtime, world } = node;
     const quiet = await node.createPod("quiet", {});
@@ -118,7 +118,7 @@ describe("eviction", () => {
     });
   });
 
-  test("what ended pods left on the disk is removed under pressure; their status stays", async () => {
+  test("files of terminated pods are removed under disk pressure, and their status is kept", async () => {
     await using node = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 100 }) } });
     await node.createPod("job", { restartPolicy: "Never" });
     const { status } = await node.untilPhase("job", "Succeeded");

@@ -88,7 +88,7 @@ async function pair(): Promise<readonly [End, End]> {
   return [a, b];
 }
 
-describe("messages", () => {
+describe("peer messages", () => {
   test("arrive complete and in order, with the id of the sender; many small ones and few large ones", async () => {
     const [a, b] = await pair();
     const sizes = Array.from({ length: 2_000 }, (_, i) => (i % 500 === 0 ? 3_500_000 : (i * 37) % 700));
@@ -151,7 +151,7 @@ describe("a broken connection", () => {
     await again.reach(a, 1);
   });
 
-  test("is also one that stays open but silent", async () => {
+  test("is detected even if it stays open but silent", async () => {
     const clock = new ManualClock();
     const a = await End.open(1, { clock });
     using silent = await rawMember(2);
@@ -165,7 +165,7 @@ describe("a broken connection", () => {
     expect(clock.monotonicMs()).toBeGreaterThanOrEqual(1_000_000 + 5_000);
   });
 
-  test("is opened again also after the attempt itself failed", async () => {
+  test("is reopened even after a failed attempt", async () => {
     const a = await End.open(1);
     // There is no route to this address, so the connection fails immediately.
     a.knows([2, "255.255.255.255:1"]);
@@ -173,7 +173,7 @@ describe("a broken connection", () => {
     expect(a.reasons()).toHaveLength(1);
   });
 
-  test("is opened again after pauses that grow to a second and have a random part", async () => {
+  test("is reopened with jittered backoff of up to a second", async () => {
     const clock = new ManualClock();
     const a = await End.open(1, { clock });
     const gone = await End.open(2);
@@ -210,7 +210,7 @@ describe("a connection is refused", () => {
     expect([a.messages, stranger.messages]).toEqual([[], []]);
   });
 
-  test("when the listening member has such a certificate", async () => {
+  test("when the listening member has a certificate from another CA", async () => {
     const a = await End.open(1);
     const stranger = await End.open(2, { authority: "others" });
     a.knows([2, stranger.address]);
@@ -331,7 +331,7 @@ test("the messages that wait for a blocked member are limited; further ones are 
   expect(order).toEqual([...new Set(order)].sort((left, right) => left - right));
 });
 
-describe("a snapshot", () => {
+describe("a Raft snapshot", () => {
   async function* pieces(count: number, sizeBytes: number, onPiece: (i: number) => void = () => {}) {
     for (let i = 0; i < count; i++) {
       onPiece(i);

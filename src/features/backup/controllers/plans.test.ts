@@ -84,7 +84,7 @@ describe("a backup", () => {
   });
 });
 
-describe("a schedule", () => {
+describe("a backup schedule", () => {
   const none = { last: 1, daily: 0, weekly: 0, monthly: 0 };
   const plan = (
     backups: readonly Backup[],
@@ -407,7 +407,7 @@ describe("a namespace restore", () => {
     expect(plan(saved)).toEqual([{ saved, wanted: { ...saved, metadata } }]);
   });
 
-  test("keeps node ports in the original namespace, and a claim's class, and does not lengthen a volume's name again", () => {
+  test("keeps node ports in the original namespace, and a PVC's class, and does not lengthen a volume's name again", () => {
     const name = "pvc-".padEnd(40, "0");
     const annotations = { "volume.beta.kubernetes.io/storage-class": "fast", "my-pv.kubernetes.io/note": "" };
     const spec = { ports: [{ nodePort: 30080 }] };
@@ -431,7 +431,7 @@ describe("a namespace restore", () => {
   });
 
   test.each([{ claim: "victim/x" }, { claimUid: "2" }, { released: true }])(
-    "a claim receives only the volume that was bound to it: %j",
+    "a PVC receives only the volume that was bound to it: %j",
     (other) => {
       const objects = [object("PersistentVolumeClaim", { spec: { volumeName: "pv" } })];
       const own = { name: "pv", claim: "shop/x", claimUid: "1" } as SavedVolume;
@@ -458,7 +458,7 @@ describe("a namespace restore", () => {
     expect(planned.map(({ warning }) => warning)).toEqual([`Pod ${text}`, `Deployment ${text}`, undefined]);
   });
 
-  test("gives a claim a new volume, but never an empty one if its files are not in the backup", () => {
+  test("gives a PVC a new volume, but never an empty one if its files are not in the backup", () => {
     const annotations = {
       "pv.kubernetes.io/bind-completed": "yes",
       "volume.kubernetes.io/selected-node": "m1",

@@ -46,7 +46,7 @@ const noTime = BigInt64Array.of(0n, -1n);
 const calls: readonly PodAttack[] = [
   ["reads the keys of the node's root", () => call("keyctl", 0, -4, 0), refused],
   ["leaves a key for others", () => call("add_key", "user", "name", "value", 5, -4), refused],
-  ["loads a program into the kernel", () => call("bpf", 5, Buffer.alloc(128), 128), refused],
+  ["loads a BPF program into the kernel", () => call("bpf", 5, Buffer.alloc(128), 128), refused],
   ["loads a module into the kernel", () => call("init_module", Buffer.alloc(8), 8, ""), refused],
   ["loads another kernel", () => call("kexec_load", 0, 0, 0, 0xffff), refused],
   ["watches all processes", () => call("perf_event_open", Buffer.alloc(128), -1, 0, -1, 0), refused],
@@ -60,7 +60,7 @@ const calls: readonly PodAttack[] = [
   ["raises its limits", () => call("setrlimit", 7, BigUint64Array.of(10_000_000n, 10_000_000n)), refused],
   ["traces the first process of the machine", () => call("ptrace", 16, 2, 0, 0), /^E(PERM|SRCH)$/],
   ["kills all processes that it can reach", () => process.kill(-1, 0), "ESRCH"],
-  ["gets more processor time than others", () => setPriority(0, -20), "ERR_SYSTEM_ERROR"],
+  ["gets more CPU time than others", () => setPriority(0, -20), "ERR_SYSTEM_ERROR"],
 ];
 
 const files: readonly PodAttack[] = [
@@ -71,8 +71,8 @@ const files: readonly PodAttack[] = [
   ["starts a program by a device event", () => openSync("/sys/kernel/uevent_helper", "r+"), absentOr(readOnly)],
   ["lists keys", () => readFileSync("/proc/keys", "utf8"), ""],
   ["reads the firmware's tables", () => readdirSync("/sys/firmware").length, "0"],
-  ["protects itself from a lack of memory", () => writeFileSync("/proc/self/oom_score_adj", "-1000"), "EACCES"],
-  ["changes the program of the container", () => openSync("/proc/1/exe", "r+"), "ETXTBSY"],
+  ["exempts itself from the OOM killer", () => writeFileSync("/proc/self/oom_score_adj", "-1000"), "EACCES"],
+  ["overwrites the container's binary", () => openSync("/proc/1/exe", "r+"), "ETXTBSY"],
   [
     "sees processes of others",
     () =>
@@ -82,14 +82,10 @@ const files: readonly PodAttack[] = [
     "1",
   ],
   ["sees mounts of others", () => readFileSync("/proc/1/mountinfo", "utf8").includes("/pki"), "false"],
-  ["lifts its limits in the control group", () => openSync(controlFile("pids.max"), "r+"), readOnly],
-  ["leaves its control group", () => openSync(controlFile("cgroup.procs"), "r+"), readOnly],
-  ["creates a control group", () => mkdirSync(controlFile("own")), readOnly],
-  [
-    "starts a program when a control group ends",
-    () => openSync(controlFile("release_agent"), "r+"),
-    absentOr(readOnly),
-  ],
+  ["lifts its limits in the cgroup", () => openSync(controlFile("pids.max"), "r+"), readOnly],
+  ["leaves its cgroup", () => openSync(controlFile("cgroup.procs"), "r+"), readOnly],
+  ["creates a cgroup", () => mkdirSync(controlFile("own")), readOnly],
+  ["sets a cgroup release agent", () => openSync(controlFile("release_agent"), "r+"), absentOr(readOnly)],
   ["opens the disk of the node", () => openDevice("disk", 0o060600, diskNumber()), /^E(PERM|ACCES)$/],
   ["opens the memory of the node", () => openDevice("mem", 0o020600, 0x101), /^E(PERM|ACCES)$/],
   ["opens the kernel's log", () => openDevice("kmsg", 0o020600, 0x10b), /^E(PERM|ACCES)$/],

@@ -28,7 +28,7 @@ const nothing = "";
 
 const files: readonly UserAttack[] = [
   ["reads the administrator's kubeconfig", ({ dataDirectory }) => read(dataDirectory, "admin.kubeconfig"), refused],
-  ["reads the key of an authority", ({ dataDirectory }) => read(dataDirectory, "pki/ca.key"), refused],
+  ["reads a CA key", ({ dataDirectory }) => read(dataDirectory, "pki/ca.key"), refused],
   ["reads the keys that encrypt Secrets", ({ dataDirectory }) => read(dataDirectory, "encryption.keys"), refused],
   ["reads any file of the node", ({ dataDirectory }) => find(dataDirectory, constants.R_OK), nothing],
   ["changes any file of the node", ({ dataDirectory }) => find(dataDirectory, constants.W_OK), nothing],
@@ -65,12 +65,12 @@ const processes: readonly UserAttack[] = [
   ["reads the agent's memory", ({ agentPid }) => closeSync(openSync(`/proc/${agentPid}/mem`, "r")), refused],
   ["reaches files through the agent's process", ({ agentPid }) => readdirSync(`/proc/${agentPid}/cwd/`), refused],
   ["reads what the agent has open", ({ agentPid }) => readdirSync(`/proc/${agentPid}/fd`), refused],
-  ["ends the agent", ({ agentPid }) => process.kill(agentPid, 0), "EPERM"],
+  ["kills the agent", ({ agentPid }) => process.kill(agentPid, 0), "EPERM"],
   ["reads a container's environment", ({ containerPid }) => read(`/proc/${containerPid}/environ`), refused],
   ["reaches a container's files", ({ containerPid }) => readdirSync(`/proc/${containerPid}/root/`), refused],
-  ["reads the environment of a namesake", ({ namesakePid }) => read(`/proc/${namesakePid}/environ`), refused],
-  ["ends a container of a namesake", ({ namesakePid }) => process.kill(namesakePid, 0), "EPERM"],
-  ["ends a container", ({ containerPid }) => process.kill(containerPid, 0), "EPERM"],
+  ["reads a same-UID container's environment", ({ namesakePid }) => read(`/proc/${namesakePid}/environ`), refused],
+  ["kills a container with its UID", ({ namesakePid }) => process.kill(namesakePid, 0), "EPERM"],
+  ["kills a container", ({ containerPid }) => process.kill(containerPid, 0), "EPERM"],
 ];
 
 export const userAttacks = { files, sockets, processes, unprotected } as const;

@@ -28,7 +28,7 @@ async function restore(path: string, more: Partial<HostFill> = {}, unpack = writ
 }
 
 describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
-  test("creates a missing one, keeps one that has files, and sets those aside only on request", async () => {
+  test("creates a missing directory, and moves existing files aside only on request", async () => {
     const project = join(testFolder(), "project");
     const path = join(project, "pgdata");
     expect([await restore(path), rowsIn(path)]).toEqual(["restored", "saved"]);
@@ -55,7 +55,7 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
     expect(await restore(join(testFolder(), "a"), { mountPoints: ["current"] }, unpack)).toBe("restored");
   });
 
-  test("moves no other directory into place if a container replaces the stage", async () => {
+  test("moves no other directory into place if a container replaces the staging directory", async () => {
     const outside = testFolder();
     fs.mkdirSync(join(outside, "volume"));
     const swap = (directory: string) => {
