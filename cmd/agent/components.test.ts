@@ -31,7 +31,7 @@ test("the names of the components in the agent's process are unique", () => {
   }
 });
 
-test("no agent component shares the probe's name, whose condition invites other nodes to probe this one", () => {
+test("no agent component shares the network probe's name, because other nodes probe a node that reports that condition", () => {
   expect([...serverComponents, ...workerComponents].flat().map(({ name }) => name)).not.toContain(probeComponent);
 });
 

@@ -434,7 +434,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   },
 };
 
-describe("each example has exactly its problem, with a value for each placeholder", () => {
+describe("each example reports exactly its own problem, with every placeholder filled", () => {
   test.each(Object.entries(examples))("%s", (code, state) => {
     // Some problems occur only together with an unreachable node.
     const problems = find(state).filter((each) => code === "NodeNotReporting" || each.code !== "NodeNotReporting");
@@ -443,7 +443,7 @@ describe("each example has exactly its problem, with a value for each placeholde
   });
 });
 
-test("a store whose only voter has no record has no leader", () => {
+test("a store is reported as leaderless if its only voter has no member record", () => {
   expect(find({ members: [{ name: "b", role: "learner" }] })).toMatchObject([{ code: "StoreWithoutLeader" }]);
 });
 
@@ -457,7 +457,7 @@ describe("component problems", () => {
     ],
   });
 
-  test.each(Object.keys(componentProblemDefinitions))("%s arrives through a Node as it does locally", (code) => {
+  test.each(Object.keys(componentProblemDefinitions))("%s is the same through a Node as locally", (code) => {
     const problems = [
       { code, detail: "the cause", remedy: "On n1, run: true" },
       { code, detail: "another cause" },
@@ -491,7 +491,7 @@ describe("a pod on an unreachable node", () => {
     expect(codes({ ...state, persistentVolumeClaims: shared })).toEqual(["NodeNotReporting"]);
   });
 
-  test("is one problem with its waiting successor, listed under the node", () => {
+  test("is reported as one problem together with its pending replacement, under the node", () => {
     const spec = { ...state.pods[0]!.spec, nodeName: undefined };
     const successor = pod("b", {}, { phase: "Pending", spec });
     expect(problemCatalog.groupByCause(find({ ...state, pods: [...state.pods, successor] }))).toMatchObject([
@@ -533,12 +533,12 @@ test("an image that was lost on its original node is reported immediately", () =
   expect(find(state)).toMatchObject([{ code: "ImageUnavailable", detail: expect.stringContaining("has lost them") }]);
 });
 
-test("objects of a namespace that was not listed are not missing", () => {
+test("objects of a namespace that was not listed are not reported as missing", () => {
   const state = { ...examples.WebhookUnavailable, ...examples.BackupPasswordMissing };
   expect(problemCatalog.find(state, { nowMs, namespace: "other" })).toEqual([]);
 });
 
-describe("no problem", () => {
+describe("no problem is reported for", () => {
   const young = { creationTimestamp: ago(5) };
   const finished = { state: { terminated: { exitCode: 0 } }, restartCount: 1 };
   const lost = { lastState: { terminated: { exitCode: 137, reason: "ContainerStatusUnknown" } }, restartCount: 3 };
@@ -559,7 +559,7 @@ describe("no problem", () => {
       "an image on two nodes": imageOn([holding, {}, holding]),
       "an image that was just loaded again": imageOn([{}, {}], { loadedAt: ago(5) }),
       "a large image that is being copied": imageOn([holding, { copyingSince: ago(300) }], { sizeBytes: 1e9 }),
-      "a crash of long ago": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
+      "an old crash": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
       "a mount that has stopped failing": {
         pods: [healthy("a")],
         events: [{ ...event("a", "FailedMount", 200), firstTimestamp: ago(300) }],
@@ -567,7 +567,9 @@ describe("no problem", () => {
       "a single crash": { pods: [pod("a", { ...running, ...ended(1, "Error"), restartCount: 1 }, { ready: true })] },
       "a container that was lost with its disk": { pods: [pod("a", { ...running, ...lost }, { ready: true })] },
       "an old crash without a recorded time": { pods: [pod("a", recovered, { ready: true })] },
-      "a container that may end": { pods: [pod("a", finished, { ready: true, spec: { restartPolicy: "OnFailure" } })] },
+      "a container that is allowed to exit": {
+        pods: [pod("a", finished, { ready: true, spec: { restartPolicy: "OnFailure" } })],
+      },
       "an evicted pod that was replaced": { pods: [pod("a", {}, { phase: "Failed" })] },
       "a pod that was just deleted": { pods: [pod("a", crashing, { metadata: { deletionTimestamp: ago(5) } })] },
       "a CronJob that has recovered": { jobs: [job("n-1", "Failed", 20), job("n-2", "Complete", 10)] },
@@ -770,6 +772,6 @@ test.each([
   ],
   ["NetworkPolicies under Cilium", { ...annotated({}, "cilium-cni"), networkPolicies: [meta("deny-all")] }],
   ["NetworkPolicies in the built-in network", { ...annotated({}), networkPolicies: [meta("deny-all")] }],
-])("%s is no problem", (_, state) => {
+])("%s is not reported as a problem", (_, state) => {
   expect(find(state)).toEqual([]);
 });

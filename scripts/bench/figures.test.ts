@@ -27,7 +27,7 @@ test("drops omitted fields at any depth", () => {
   expect(parseFigures('{"samples":1,"rows":[{"samples":[1],"p50":2}]}', ["samples"])).toEqual({ rows: [{ p50: 2 }] });
 });
 
-test("displays selected figures and lists under readable names", () => {
+test("displays selected metrics and lists under readable names", () => {
   const measurements = { "memory, MB": "idleMegabytes", "etcd puts": ["etcd", "puts"], absent: "absent" };
   expect(rowsOf(formatMeasurements(figures, measurements))).toEqual([
     "| measurement | value |",

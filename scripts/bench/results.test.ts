@@ -32,7 +32,7 @@ test.each(Object.entries(generatedDocuments()))("%s matches bench/results.json",
   expect(readFileSync(path, "utf8")).toBe(expected);
 });
 
-test("every figure in the summary is recorded", () => {
+test("every metric in the summary is recorded", () => {
   const page = formatResults(benchmarks, summary, readRecordings());
   expect(page.split("\n## ")[1]).not.toContain("not measured");
 });

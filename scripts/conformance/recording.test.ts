@@ -4,7 +4,7 @@ import { readSection } from "../recording/sections.ts";
 import { formatRecording, recordingPath, writerOf } from "./recording.ts";
 import * as suites from "./suites/list.ts";
 
-test("a recording counts specs by area, lists the failures, and describes the run", () => {
+test("a conformance recording counts specs by area, lists the failures, and describes the run", () => {
   const specs = [
     { name: "Pods run", area: "sig-node", hasPassed: true, message: "" },
     { name: "Jobs end", area: "sig-apps", hasPassed: false, message: "timeout" },
@@ -24,7 +24,7 @@ test("a recording counts specs by area, lists the failures, and describes the ru
   ]);
 });
 
-test("the page has a section for each suite, and one for the specs beyond conformance", () => {
+test("the conformance page has a section for each suite, and one for the specs beyond conformance", () => {
   const page = readFileSync(recordingPath, "utf8");
   const runs = [...Object.keys(suites).map((suite) => ({ suite })), { suite: "kubernetes", beyond: true }];
   expect(runs.map(writerOf).filter((writer) => readSection(page, writer) === undefined)).toEqual([]);

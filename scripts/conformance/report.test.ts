@@ -10,7 +10,7 @@ const junit = `<testsuites tests="5"><testsuite name="Kubernetes e2e suite" time
   <testcase name="[SynchronizedAfterSuite]" classname="e2e" status="panicked" time="0"><error message="">panic</error></testcase>
 </testsuite></testsuites>`;
 
-test("the summary lists each failure and counts specs by area", () => {
+test("the conformance summary lists each failure and counts specs by area", () => {
   expect(summarize(parseJunit(junit)).split("\n")).toEqual([
     "FAILED [sig-apps] 'a' & b",
     "  [FAILED] got <1> not 2",

@@ -15,7 +15,7 @@ test("a line is covered if any process executed it", () => {
   );
 });
 
-test("the summary includes subdirectories, and counts the files that no test loaded", () => {
+test("the coverage summary includes subdirectories, and counts the files that no test loaded", () => {
   const [, ...rows] = summarizeCoverage(coverage, 2).trim().split("\n");
   expect(rows.map((row) => row.trim().split(/ +/))).toEqual([
     ["66%", "1", "1", "src"],

@@ -22,7 +22,7 @@ test("every critical path exists, so that a moved module does not silently leave
   expect(globs.filter((glob) => [...new Bun.Glob(glob).scanSync()].length === 0)).toEqual([]);
 });
 
-test("the seed alone selects a sample", () => {
+test("the seed alone determines the sample of mutants", () => {
   const sample = sampleMutants(mutants, { size: 5, seed: 1 });
   expect(sample).toHaveLength(5);
   expect(sampleMutants(mutants.toReversed(), { size: 5, seed: 1 })).toEqual(sample);

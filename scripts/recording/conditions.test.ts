@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { refusalOf } from "./conditions.ts";
 
-test("only a full-size run on an idle machine is recorded", () => {
+test("only a full-size benchmark run on an idle machine is recorded", () => {
   expect(refusalOf([], { cores: 2, load: 0.5 })).toBeUndefined();
   expect(refusalOf([], { cores: 16, load: 1.2 })).toBeUndefined();
   expect(refusalOf([], { cores: 2, load: 1.2 })).toContain("other programs use 1.2 of 2 cores");

@@ -6,7 +6,7 @@ const changelog =
 const notesOf = (version: string, repository?: string, text = changelog) =>
   releaseNotes(text, { version, publicKey: "KEY", repository });
 
-test("the notes are the version's section, with links that work outside the repository", () => {
+test("the release notes are the version's section, with links that work outside the repository", () => {
   expect(notesOf("0.2.0", "https://r.example")).toStartWith(
     "# kubun 0.2.0\n\n### Added\n\n- [a](https://r.example/blob/v0.2.0/docs/a.md), [b](https://b.example)\n\n### Verifying",
   );

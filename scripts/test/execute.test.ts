@@ -39,7 +39,7 @@ test("the outcome includes the counts, and the reason for each failure and skip"
 test.each([
   ["has no test", "", "has run no test"],
   ["cannot be loaded", 'throw new Error("broken");', "broken"],
-  ["ends its process", 'test("exits", () => process.kill(process.pid, "SIGKILL"));', "no report"],
+  ["exits its process", 'test("exits", () => process.kill(process.pid, "SIGKILL"));', "no report"],
 ])("a file that %s is a failure", async (_, body, reason) => {
   expect((await outcomeOfFile(body)).failures).toMatchObject([{ reason: expect.stringContaining(reason) }]);
 });

@@ -10,14 +10,14 @@ const ended = new Set<string>();
 const unit = job("unit", "in process");
 const cluster = job("cluster", "end to end");
 
-test("a full lane does not block the other lanes", () => {
+test("a full lane of test jobs does not block the other lanes", () => {
   const running = [job("types", "checks")];
   expect(nextJob({ waiting: [unit, cluster], running, ended }, 1)).toBe(cluster);
   expect(nextJob({ waiting: [unit], running, ended }, 1)).toBeUndefined();
   expect(nextJob({ waiting: [unit, cluster], running, ended }, 2)).toBe(unit);
 });
 
-test("more clusters run at once after the last CPU-bound job", () => {
+test("the test runner runs more cluster tests concurrently after the last CPU-bound job", () => {
   const other = job("other", "end to end");
   expect(nextJob({ waiting: [cluster], running: [other, unit], ended }, 1)).toBeUndefined();
   expect(nextJob({ waiting: [cluster], running: [other], ended }, 1)).toBe(cluster);

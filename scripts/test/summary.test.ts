@@ -11,7 +11,7 @@ function result(stage: Stage, start: number, end: number, outcome: Outcome): Res
 const options = { isCi: false, notes: [], paint: (_: string, text: string) => text };
 const lastLine = ({ text }: { text: string }) => text.split("\n").at(-1);
 
-test("the summary shows times, skips and failures, and ends with the counts", () => {
+test("the test summary shows times, skips and failures, and ends with the counts", () => {
   const files = [
     { file: "quick.test.ts", seconds: 1 },
     { file: "slow.test.ts", seconds: 7 },

@@ -29,7 +29,7 @@ function createLoop() {
   };
 }
 
-test("concurrent requests start over several turns, in order", async () => {
+test("concurrent requests start over several event loop turns, in order", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
   const begun: number[] = [];
@@ -53,7 +53,7 @@ test("concurrent requests start over several turns, in order", async () => {
   expect(Math.max(...perTurn)).toBe(16);
 });
 
-test("expensive requests share their turn with few others", async () => {
+test("expensive requests share their event loop turn with few other requests", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
   let begun = 0;
@@ -70,7 +70,7 @@ test("expensive requests share their turn with few others", async () => {
   }
 });
 
-test("many waiting users get full turns, even if other work makes each turn long", async () => {
+test("many waiting users get full event loop turns, even if other work makes each turn long", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
   let begun = 0;
@@ -80,14 +80,14 @@ test("many waiting users get full turns, even if other work makes each turn long
   expect(begun).toBe(16);
 });
 
-test("each user starts one urgent request in a full turn", () => {
+test("each user starts one urgent request in a full event loop turn", () => {
   const eventLoop = new EventLoop(createLoop().clock);
   for (let count = 0; count < 20; count++) void eventLoop.begin("busy");
   const isWaiting = (username: string) => eventLoop.begin(username, true) !== undefined;
   expect(["node-1", "node-2", "node-1"].map(isWaiting)).toEqual([false, false, true]);
 });
 
-test("a request does not wait behind all those of another user", async () => {
+test("a request does not wait behind all of another user's requests", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
   const begun: string[] = [];

@@ -38,7 +38,7 @@ describe("requestInfo", () => {
       "get | rbac.authorization.k8s.io/v1 | clusterroles |  | system:node",
     ],
     ["GET /api/v1/namespaces/a/pods/%ff", undefined],
-  ])("%s", (request, expected) => {
+  ])("parses %s", (request, expected) => {
     expect(check(request)).toBe(expected as string);
   });
 });

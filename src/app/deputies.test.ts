@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { controllerSet } from "#cmd/agent/controllers.ts";
 import { deputies } from "./deputies.ts";
 
-test("every controller is in the list of deputies", () => {
+test("every controller is in the confused-deputy review list", () => {
   const listed = deputies.flatMap(({ controllers = [] }) => controllers);
   expect(listed.toSorted()).toEqual([...controllerSet.permissions().keys()].toSorted());
 });
 
-test("every file that acts as the administrator is in the list of deputies", () => {
+test("every file that acts as the administrator is in the confused-deputy review list", () => {
   const sources = join(import.meta.dir, "..");
   const files = [...new Bun.Glob("{app,features}/**/*.ts").scanSync(sources)].filter(
     (file) =>

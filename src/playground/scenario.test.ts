@@ -17,12 +17,12 @@ test("a scenario that is too large has no link", () => {
 
 test.each([
   ["is cut off", packed({ lesson: "pod", files: { a: "text" } }).slice(0, -8)],
-  ["is no base64", "#shared=%%"],
+  ["is not base64", "#shared=%%"],
   ["unpacks to 20 MB", packed({ lesson: "pod", files: { a: "x".repeat(20_000_000) } })],
   ["has a file that would block the editor", packed({ lesson: "pod", files: { a: "a: 1\n".repeat(20_000) } })],
   ["wants 1,000 nodes", packed({ lesson: "pod", nodeCount: 1000 })],
   ["has a command in the name of a file", packed({ lesson: "pod", files: { "a; node b.js": "" } })],
-  ["has a file that is no text", packed({ lesson: "pod", files: { a: {} } })],
+  ["has a file that is not text", packed({ lesson: "pod", files: { a: {} } })],
   ["has YAML in the place of objects", packed({ lesson: "pod", objects: "a: b" })],
 ])("a link that %s is rejected", (_, fragment) => {
   expect(scenarioOf(fragment)).toBeUndefined();

@@ -43,7 +43,7 @@ function outcomeOf(expression: string): "refused" | "answered" | "failed" {
   }
 }
 
-test("any text", () => {
+test("arbitrary text causes no unexpected exception", () => {
   // Includes lone surrogates.
   const units = fc.array(fc.oneof(fc.nat(0x7f), fc.nat(0xffff)), { maxLength: 60 });
   fc.assert(
@@ -54,7 +54,7 @@ test("any text", () => {
   );
 });
 
-test("tokens of the language in random order", () => {
+test("random token sequences cause no unexpected exception", () => {
   fc.assert(
     fc.property(fc.array(fc.constantFrom(...words), { maxLength: 12 }), (parts) => {
       outcomeOf(parts.join(" "));
@@ -63,7 +63,7 @@ test("tokens of the language in random order", () => {
   );
 });
 
-test("valid expressions", () => {
+test("random valid expressions cause no unexpected exception", () => {
   const outcomes = new Set<string>();
   const literal = fc.constantFrom(
     ..."object x object.spec object.spec.names object.spec.nested object.spec.replicas object.metadata.name v 1 0 -3 2.5 7u".split(

@@ -46,7 +46,7 @@ describe("with the schema of the API", () => {
   });
 });
 
-describe("back to JSON", () => {
+describe("conversion to JSON", () => {
   test("values use the API's JSON format", () => {
     expect(ask("any")).toEqual(pod);
     expect(ask("pod.spec")).toEqual(pod.spec);
@@ -133,7 +133,7 @@ test("undeclared fields are not visible, but matter to ==", () => {
   expect(same({ known: 1 }, { known: 1, other: null })).toBe(false);
 });
 
-test("values of custom resources", () => {
+test("custom resource values are converted to their declared types", () => {
   const type = objectType("T", {
     day: timestampType,
     none: stringType,

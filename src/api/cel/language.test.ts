@@ -20,8 +20,8 @@ const pod = {
   },
 };
 
-describe("values", () => {
-  test("literals", () => {
+describe("CEL values", () => {
+  test("evaluates literals", () => {
     expect(
       wrong(`
     0x1F == 31 && -0x10 == -16
@@ -68,8 +68,8 @@ describe("values", () => {
   });
 });
 
-describe("operators", () => {
-  test("arithmetic", () => {
+describe("CEL operators", () => {
+  test("evaluates arithmetic", () => {
     expect(
       wrong(`
     1 + 2 * 3 - 4 / 2 == 5
@@ -84,7 +84,7 @@ describe("operators", () => {
     `),
     ).toEqual([]);
   });
-  test("arithmetic errors", () => {
+  test("reports arithmetic errors", () => {
     expect(
       wrong(`
     9223372036854775807 + 1 → error: integer overflow
@@ -125,8 +125,8 @@ describe("operators", () => {
   });
 });
 
-describe("macros", () => {
-  test("that bind one name", () => {
+describe("CEL macros", () => {
+  test("can bind one variable", () => {
     expect(
       wrong(`
     [1, 2, 3].all(x, x > 0) && [].all(x, x > 0)
@@ -141,7 +141,7 @@ describe("macros", () => {
     `),
     ).toEqual([]);
   });
-  test("that bind two names", () => {
+  test("can bind two variables", () => {
     expect(
       wrong(`
     [5, 6].all(i, v, v == i + 5) && {'a': 1}.all(k, v, k == 'a' && v == 1)
@@ -153,7 +153,7 @@ describe("macros", () => {
     `),
     ).toEqual([]);
   });
-  test("used incorrectly", () => {
+  test("report incorrect use", () => {
     expect(
       wrong(`
     [1].all(x.y, true) → ERROR: <input>:1:10: argument must be a simple name
@@ -166,8 +166,8 @@ describe("macros", () => {
   });
 });
 
-describe("fields", () => {
-  test("of objects with unknown type", () => {
+describe("CEL fields", () => {
+  test("can be selected on objects of unknown type", () => {
     expect(
       wrong(
         `
@@ -183,7 +183,7 @@ describe("fields", () => {
       ),
     ).toEqual([]);
   });
-  test("that are optional", () => {
+  test("can be optional", () => {
     expect(
       wrong(
         `
@@ -201,7 +201,7 @@ describe("fields", () => {
       ),
     ).toEqual([]);
   });
-  test("that are missing", () => {
+  test("cause an error if they are missing", () => {
     expect(
       wrong(
         `
@@ -241,7 +241,7 @@ describe("fields", () => {
   });
 });
 
-test("syntax errors", () => {
+test("reports syntax errors", () => {
   expect(
     wrong(`
   1 + → ERROR: <input>:1:4: Syntax error: mismatched input '<EOF>' expecting an expression
@@ -273,7 +273,7 @@ test("cel.bind evaluates its value on first use, and is available only if the en
   expect(run("cel.bind(x, 1, x)")).toContain("undeclared reference to 'bind'");
 });
 
-describe("limits", () => {
+describe("CEL limits", () => {
   const exhausted = "error: operation cancelled: actual cost limit exceeded";
 
   test("stops an expression that takes too long, and the expression cannot catch this", () => {

@@ -20,7 +20,7 @@ function problem(pattern: string): string | undefined {
   }
 }
 
-describe("syntax", () => {
+describe("regular expression syntax", () => {
   test.each([
     ["a|ab", "ab", "a"],
     ["(a|ab)(c|bcd)", "abcd", "abcd"],
@@ -60,7 +60,7 @@ describe("syntax", () => {
     ["(?:^)*a", "a", "a"],
     ["(?i)k+", "K\u212ak", "K\u212ak"],
     ["(?i)\u00df", "\u1e9e", "\u1e9e"],
-  ] as const)("%s in %j", (pattern, text, expected) => {
+  ] as const)("matches the pattern %s against %j", (pattern, text, expected) => {
     expect(find(pattern, text)).toBe(expected);
   });
 

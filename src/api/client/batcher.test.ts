@@ -26,7 +26,7 @@ function server() {
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-describe("writes made in one turn", () => {
+describe("writes made in one event loop turn", () => {
   test("are sent as one request, and each is answered as soon as it is ready", async () => {
     const { sent, write } = server();
     const [a, conflict, slow] = ["/a", "/conflict", "/slow"].map((path) => write("POST", path, {}));

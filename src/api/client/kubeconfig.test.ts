@@ -31,7 +31,7 @@ users:
 `;
 
 describe("parseKubeconfig", () => {
-  test("the current context, with certificates in the file itself", () => {
+  test("reads the current context, with inline certificates", () => {
     expect(parseKubeconfig(text)).toMatchObject({
       context: "kubun",
       server: "https://127.0.0.1:6443",
@@ -43,7 +43,7 @@ describe("parseKubeconfig", () => {
     });
   });
 
-  test("another context, with references to files", () => {
+  test("reads another context, with file references", () => {
     const connection = parseKubeconfig(text, { context: "other" });
     expect(connection).toMatchObject({
       ca: { type: "file", path: "ca.crt" },
@@ -65,7 +65,7 @@ describe("parseKubeconfig", () => {
     ],
   ];
   for (const [source, context, message] of mistakes) {
-    test(`says ${message}`, () => expect(() => parseKubeconfig(source, { context })).toThrow(message));
+    test(`fails with ${message}`, () => expect(() => parseKubeconfig(source, { context })).toThrow(message));
   }
 });
 

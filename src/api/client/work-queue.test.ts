@@ -55,7 +55,7 @@ describe("createWorkQueue", () => {
     expect(runs.length).toBe(3);
   });
 
-  test("a failed key runs again after growing delays, which a success resets", async () => {
+  test("a failed key runs again with increasing backoff, which a success resets", async () => {
     const times: number[] = [];
     const { world, queue } = setUp((_, run) => {
       times.push(world.clock.monotonicMs());

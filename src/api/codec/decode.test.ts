@@ -208,16 +208,16 @@ describe("error messages", () => {
       "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'",
     ],
   ];
-  test.each(types)("%j", (given, message) => {
+  test.each(types)("reports the type error in %j", (given, message) => {
     expect(refusal(() => decode(given))).toEqual({ code: 400, message: handled + message });
   });
 
-  test("bytes with invalid base64", () => {
+  test("reports invalid base64", () => {
     const secret = { apiVersion: "v1", kind: "Secret", data: { a: "ab!=" } };
     expect(refusal(() => decode(secret)).message).toEndWith("illegal base64 data at input byte 2");
   });
 
-  test("a kind or version that does not match the path", () => {
+  test("reports a kind or version that does not match the path", () => {
     const service = { apiVersion: "v1", kind: "Service" };
     expect(refusal(() => decode(service, { type: "core/v1.Pod" })).message).toStartWith(
       'Service in version "v1" cannot be handled as a Pod',
@@ -237,13 +237,13 @@ describe("error messages", () => {
     ['{"a":01}', `invalid character '1' after object key:value pair ({"a":01})`],
     ["[1", "unexpected end of JSON input (5b31)"],
   ];
-  test.each(syntax)("%j", (text, message) => {
+  test.each(syntax)("reports the syntax error in %j", (text, message) => {
     expect(refusal(() => decode(text, { type: "core/v1.Pod" })).message).toBe(
       `the object provided is unrecognized (must be of type Pod): couldn't get version/kind; json parse error: ${message}`,
     );
   });
 
-  test("excessive nesting", () => {
+  test("reports excessive nesting", () => {
     const text = `{"apiVersion":"example.com/v1","kind":"Thing","a":${"[".repeat(nestingMax * 2)}${"]".repeat(nestingMax * 2)}}`;
     expect(refusal(() => decode(text)).message).toContain("exceeded max depth");
   });
@@ -252,11 +252,11 @@ describe("error messages", () => {
     '{"apiVersion":"example.com/v1","kind":"Thing","spec":{"sizes":[1e400]}}',
     '{"apiVersion":"apps/v1","kind":"ControllerRevision","data":{"size":-1e400}}',
     '{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","spec":{"versions":[{"schema":{"openAPIV3Schema":{"default":1e400}}}]}}',
-  ])("a number that would be stored as null: %s", (text) => {
+  ])("rejects a number that would be stored as null: %s", (text) => {
     expect(refusal(() => decode(text)).message).toContain("out of the range of float64");
   });
 
-  test("an unknown content type", () => {
+  test("reports an unknown content type", () => {
     expect(refusal(() => decode("", { contentType: "text/plain" })).code).toBe(415);
   });
 });

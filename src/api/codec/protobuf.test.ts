@@ -16,7 +16,7 @@ const asJson = (object: object): object =>
 /** `k8s\0`, then Unknown{typeMeta{v1, Namespace}, raw: {metadata: {name: "a"}}}, encoded by hand. */
 const NAMESPACE = "6b387300" + "0a0f" + "0a027631" + "12094e616d657370616365" + "1205" + "0a03" + "0a0161";
 
-test("a body that was encoded by hand", () => {
+test("decodes a hand-encoded body", () => {
   const { object } = decodeBody({
     bytes: Uint8Array.fromHex(NAMESPACE),
     contentType: protobufMediaType,
@@ -37,7 +37,7 @@ test("omits values that Go always writes: empty strings, zeros and the zero time
   } as KubeObject);
 });
 
-test("all scalar types", () => {
+test("supports all scalar types", () => {
   const pod = {
     apiVersion: "v1",
     kind: "Pod",
@@ -67,7 +67,7 @@ test("all scalar types", () => {
   expect(roundTrip(pod)).toEqual(pod);
 });
 
-test("scalar types that only one API group uses", () => {
+test("supports scalar types that only one API group uses", () => {
   const lease = {
     apiVersion: "coordination.k8s.io/v1",
     kind: "Lease",
@@ -92,7 +92,7 @@ test("scalar types that only one API group uses", () => {
   for (const object of [lease, review, revision, secret]) expect(roundTrip(object)).toEqual(object);
 });
 
-test("schemas of custom resources, where one field can be a boolean, schema or list", () => {
+test("supports CRD schemas, where one field can be a boolean, schema or list", () => {
   const schema = {
     properties: {
       a: { additionalProperties: { type: "string" }, items: { type: "integer" }, maximum: 1.5, default: { x: null } },
@@ -181,18 +181,18 @@ describe("corrupt bodies", () => {
     );
   });
 
-  test("missing magic bytes", () => {
+  test("are rejected if the magic bytes are missing", () => {
     expect(() => decode(new TextEncoder().encode("{}"))).toThrow(
       /does not appear to be a protobuf message, expected prefix \[107 56 115 0\]/,
     );
   });
 
-  test("a kind that is not built in", () => {
+  test("are rejected if the kind is not built in", () => {
     const bytes = Uint8Array.fromHex(NAMESPACE.replace("4e616d657370616365", "4e616d657370616378"));
     expect(() => decodeBody({ bytes, contentType: protobufMediaType })).toThrow(/no kind "Namespacx" is registered/);
   });
 
-  test("varints longer than ten bytes", () => {
+  test("are rejected if a varint exceeds ten bytes", () => {
     const bytes = Uint8Array.fromHex(`6b387300${"ff".repeat(11)}`);
     expect(() => decode(bytes)).toThrow(ApiError);
     expect(() => decode(bytes)).toThrow("proto: integer overflow");

@@ -4,7 +4,7 @@ import { parseJson } from "#lib/base/index.ts";
 import { DecodeError } from "./errors.ts";
 import { dumpYaml, parseYaml, parseYamlDocuments } from "./yaml.ts";
 
-describe("scalars", () => {
+describe("YAML scalars", () => {
   const cases: [text: string, value: unknown][] = [
     ["0644", 420],
     ["0o17", 15],
@@ -39,7 +39,7 @@ describe("scalars", () => {
     ["!custom 1", "1"],
     ['!!int "1"', 1],
   ];
-  test.each(cases)("%s", (text, value) => expect(parseYaml(`a: ${text}`).value).toEqual({ a: value }));
+  test.each(cases)("parses %s", (text, value) => expect(parseYaml(`a: ${text}`).value).toEqual({ a: value }));
 
   test("keys become strings", () => {
     expect(parseYaml("on: 1\n0x10: 2\n1.5: 3\n").value).toEqual({ true: 1, 16: 2, 1.5: 3 });
@@ -60,7 +60,7 @@ describe("syntax that only Go's parser accepts", () => {
     ["an alias as a key", "a:\n  b: &k c\n  *k: d", { b: "c", c: "d" }],
     ["a merge key, which overwrites earlier keys", "a: {b: 1, <<: [{b: 2}, {b: 3}]}", { b: 2 }],
   ];
-  test.each(cases)("%s", (_, text, a) => expect(parseYaml(text).value).toEqual({ a }));
+  test.each(cases)("parses %s", (_, text, a) => expect(parseYaml(text).value).toEqual({ a }));
 
   test("only kubectl terminates the last line of a block scalar", () => {
     expect([parseYaml("a: |\n b").value, ...parseYamlDocuments("a: |\n b")]).toEqual([{ a: "b" }, { a: "b\n" }]);
@@ -80,7 +80,7 @@ test("a body is the first document; a manifest is all documents that are not emp
 
 test("accepts JSON", () => expect(parseYamlDocuments('{"a": [1, "b", null]}')).toEqual([{ a: [1, "b", null] }]));
 
-test("merge keys, which do not cause duplicates", () => {
+test("merge keys do not count as duplicate keys", () => {
   const text = "base: &base {p: 1, q: 1}\nb:\n  <<: *base\n  p: 2\n";
   expect(parseYaml(text)).toEqual({ value: { base: { p: 1, q: 1 }, b: { p: 2, q: 1 } }, problems: [] });
 });
@@ -91,7 +91,7 @@ test("aliases are copied", () => {
   expect(value["b"]).toEqual({ x: 1 });
 });
 
-describe("errors", () => {
+describe("YAML errors", () => {
   const laughs = `a: &a [x,x,x,x,x,x,x,x,x,x]\n${"bcdefgh"
     .split("")
     .map((name, index) => `${name}: &${name} [${Array.from({ length: 10 }, () => `*${"abcdefg"[index]}`).join()}]\n`)
@@ -107,7 +107,7 @@ describe("errors", () => {
     ["a missing quote", 'a: "b\nc: "d: e\n', /yaml: line 2: /],
     ["tabs", "a:\n\tb: 1\n", /yaml: line 2: /],
   ];
-  test.each(cases)("%s", (_, text, message) => {
+  test.each(cases)("rejects %s", (_, text, message) => {
     try {
       parseYaml(text);
     } catch (error) {
@@ -119,7 +119,7 @@ describe("errors", () => {
   });
 });
 
-describe("output", () => {
+describe("YAML output", () => {
   test("has the format of kubectl", () => {
     const value = {
       kind: "X",

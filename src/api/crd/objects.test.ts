@@ -108,7 +108,7 @@ describe("values", () => {
     ],
     ["an unknown format", { type: "string", format: "colour" }, "?", []],
     [
-      "too many",
+      "too many items",
       { type: "array", items: text, maxItems: 1 },
       ["a", "b"],
       ["spec: Too many: 2: must have at most 1 items", unchecked],
@@ -121,13 +121,13 @@ describe("values", () => {
       ['spec.x[1]: Invalid value: "string": spec.x[1] in body must be of type integer: "string"', unchecked],
     ],
     [
-      "one of two",
+      "oneOf with two schemas",
       object({ a: text, b: text }, { oneOf: [{ required: ["a"] }, { required: ["b"] }] }),
       { a: "", b: "" },
       ['<nil>: Invalid value: "": "spec" must validate one and only one schema (oneOf). Found 2 valid alternatives'],
     ],
     [
-      "any of two",
+      "anyOf with two schemas",
       object({ a: text, b: text }, { anyOf: [{ required: ["a"] }, { required: ["b"] }] }),
       {},
       [
@@ -137,7 +137,7 @@ describe("values", () => {
       ],
     ],
     [
-      "not that",
+      "a value excluded by `not`",
       object({ a: text }, { not: { required: ["a"] } }),
       { a: "" },
       ['<nil>: Invalid value: "": "spec" must not validate the schema (not)'],
@@ -172,7 +172,7 @@ describe("values", () => {
         unchecked,
       ],
     ],
-  ])("%s", (_, schema, value, expected) => expect(problems(schema, value)).toEqual(expected));
+  ])("validates a value: %s", (_, schema, value, expected) => expect(problems(schema, value)).toEqual(expected));
 
   test("a pattern cannot cause a long match", () => {
     expect(problems({ type: "string", pattern: "^(a+)+$" }, `${"a".repeat(5000)}!`)).toHaveLength(1);
@@ -187,7 +187,7 @@ describe("values", () => {
   });
 });
 
-describe("rules", () => {
+describe("CEL validation rules", () => {
   const ruled = (rules: Schema["x-kubernetes-validations"], own: Schema): Schema => ({
     ...own,
     "x-kubernetes-validations": rules!,
@@ -233,14 +233,14 @@ describe("rules", () => {
     // A list of n numbers costs about n × n.
     const rule = "sets.contains(self, self)";
 
-    test("each", () => {
+    test("per rule", () => {
       expect(problems(ruled([{ rule }], numbers), ones(999))).toEqual([]);
       expect(problems(ruled([{ rule }, { rule: "false" }], numbers), ones(1000))).toEqual([
         `spec: Invalid value: "array": 'operation cancelled: actual cost limit exceeded': no further validation rules will be run due to call cost exceeds limit for rule: ${rule}`,
       ]);
     });
 
-    test("together", () => {
+    test("in total", () => {
       expect(problems(ruled(Array(10).fill({ rule }), numbers), ones(999))).toEqual([]);
       expect(problems(ruled(Array(11).fill({ rule }), numbers), ones(999))).toEqual([
         'spec: Invalid value: "array": validation failed due to running out of cost budget, no further validation rules will be run',
@@ -366,9 +366,9 @@ describe("JSONPath", () => {
     [String.raw`.metadata.annotations.example\.com/owner`, ["me"]],
     [".metadata.annotations['example.com/owner']", ["me"]],
     [".nothing.here", []],
-  ])("%s", (path, expected) => expect(parseJsonPath(path)!(object)).toEqual(expected));
+  ])("evaluates %s", (path, expected) => expect(parseJsonPath(path)!(object)).toEqual(expected));
 
-  test("invalid paths", () => {
+  test("rejects invalid paths", () => {
     for (const wrong of [".a[", ".a[?(@.b ~ 1)]", ".a b"]) expect(parseJsonPath(wrong)).toBeUndefined();
   });
 });

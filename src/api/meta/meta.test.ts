@@ -25,7 +25,7 @@ test("percentages are rounded up or down", () => {
   );
 });
 
-test("keys of objects with and without namespace", () => {
+test("builds keys for objects with and without namespace", () => {
   expect(keyOf({ metadata: { name: "a", namespace: "n" } })).toBe("n/a");
   expect(keyOf({ metadata: { name: "a" } })).toBe("a");
   for (const key of ["n/a", "a"]) expect(formatKey(parseKey(key))).toBe(key);

@@ -40,7 +40,7 @@ test.each([
   ["checkPortName", "-a", ["must not begin or end with a hyphen"]],
   ["checkPortName", long(16), ["must be no more than 15 characters"]],
   ["checkPercent", "25%", []],
-] as const)("%s(%p)", (check, value, messages) => {
+] as const)("%s(%p) returns the expected validation errors", (check, value, messages) => {
   expect((names[check] as (text: string) => string[])(value)).toEqual([...messages]);
 });
 

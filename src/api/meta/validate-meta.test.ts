@@ -70,7 +70,7 @@ test.each<[string, Partial<ObjectMeta>, string[]]>([
     { managedFields: [{ manager: "me", operation: "Guess" } as never] },
     ['metadata.managedFields[0].operation: Invalid value: "Guess": must be `Apply` or `Update`'],
   ],
-])("%s", (_, change, expected) => {
+])("validates metadata with %s", (_, change, expected) => {
   expect(check(change)).toEqual(expected);
 });
 
@@ -121,7 +121,7 @@ test.each<[string, Partial<ObjectMeta>, Partial<ObjectMeta>, string[]]>([
       'metadata.finalizers: Forbidden: no new finalizers can be added if the object is being deleted, found new finalizers []string{"d.e/f"}',
     ],
   ],
-])("an update changes %s", (_, next, old, expected) => {
+])("validates a metadata update: %s", (_, next, old, expected) => {
   expect(checkUpdate(next, old)).toEqual(expected);
 });
 

@@ -9,7 +9,7 @@ function publish(list: JSONSchemaProps, hasAllKeywords: boolean): unknown {
   return (schema["properties"] as Record<string, unknown>)["list"];
 }
 
-test("version 2 has no array without items, which would make the whole document unreadable for kubectl", () => {
+test("OpenAPI v2 has no array without items, which would make the whole document unreadable for kubectl", () => {
   const list = { type: "array", items: { type: "string" } };
   const preserving = { "x-kubernetes-preserve-unknown-fields": true };
   expect(publish({ ...list, ...preserving }, false)).toEqual(preserving);
@@ -24,12 +24,16 @@ test.each<[string, JSONSchemaProps, object]>([
   ["defaults", { ...text, default: "a", example: "b" }, { ...text, example: "b" }],
   ["the type of an object with unknown fields", { type: "object", ...open }, open],
   [
-    "that a field which may be null is required",
+    "the required marker of a nullable field",
     { required: ["a", "b"], properties: { a: { ...text, nullable: true }, b: text } },
     { required: ["b"], properties: { a: {}, b: text } },
   ],
-  ["the same for a map", { required: ["a"], additionalProperties: { nullable: true } }, { additionalProperties: {} }],
-])("only version 2 omits %s", (_, schema, expected) => {
+  [
+    "the required marker of a map with nullable values",
+    { required: ["a"], additionalProperties: { nullable: true } },
+    { additionalProperties: {} },
+  ],
+])("only OpenAPI v2 omits %s", (_, schema, expected) => {
   expect(publish(schema, false)).toEqual(expected);
   expect(publish(schema, true)).toEqual(schema);
 });

@@ -112,8 +112,8 @@ test("all references exist, and each component is a kind or has a reference", ()
   }
 });
 
-describe("paths", () => {
-  test("collections, items, subresources, all namespaces", () => {
+describe("OpenAPI paths", () => {
+  test("exist for collections, items, subresources and all namespaces", () => {
     expect(Object.keys(core.paths)).toEqual([
       "/api/v1/",
       "/api/v1/namespaces",
@@ -170,7 +170,7 @@ describe("paths", () => {
   });
 });
 
-describe("schemas", () => {
+describe("OpenAPI schemas", () => {
   const schemas = core.components.schemas;
 
   test("kinds have their group, version and kind; options have those of all served group-versions", () => {
@@ -208,7 +208,7 @@ describe("schemas", () => {
     });
   });
 
-  test("scalars with a special format", () => {
+  test("special scalar types have their own format", () => {
     expect(schemas).toMatchObject({
       [componentName("resource.Quantity")]: { oneOf: [{ type: "string" }, { type: "number" }] },
       [componentName("intstr.IntOrString")]: { format: "int-or-string" },
@@ -232,7 +232,7 @@ describe("schemas", () => {
     expect(strategy).not.toHaveProperty("description");
   });
 
-  test("recursive schemas", () => {
+  test("can be recursive", () => {
     const { components } = document("apis/apiextensions.k8s.io/v1");
     const props = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
     // The form depends on whether descriptions were built.
@@ -241,7 +241,7 @@ describe("schemas", () => {
   });
 });
 
-describe("version 2", () => {
+describe("OpenAPI v2", () => {
   const v2 = buildOpenApiV2(resources);
   type Keywords = Readonly<Record<string, unknown>>;
   type V2Operation = { operationId: string; parameters?: Keywords[]; consumes: string[]; responses: Keywords };

@@ -126,7 +126,7 @@ describe("errors", () => {
       /maximum operations in a JSON patch is 10000, got 10001$/,
     ],
   ];
-  test.each(cases)("%s", (_, run, code, message) => {
+  test.each(cases)("rejects a patch: %s", (_, run, code, message) => {
     const refused = refusal(run);
     expect(refused.code).toBe(code);
     expect(refused.message).toMatch(message);

@@ -36,23 +36,23 @@ describe("operations", () => {
     ["test", { a: [1, { b: null }] }, { op: "test", path: "/a", value: [1, { b: null }] }, { a: [1, { b: null }] }],
     ["test a missing member for null", { a: 1 }, { op: "test", path: "/b", value: null }, { a: 1 }],
     ["escapes", { "a/b": 1, "m~n": 2 }, { op: "remove", path: "/a~1b" }, { "m~n": 2 }],
-    ["prototype members are no members", {}, { op: "test", path: "/constructor", value: null }, {}],
+    ["inherited properties are not members", {}, { op: "test", path: "/constructor", value: null }, {}],
   ];
   for (const [name, document, operation, expected] of cases) {
-    test(name, () => expect(apply(document, operation)).toEqual(expected));
+    test(`applies the operation: ${name}`, () => expect(apply(document, operation)).toEqual(expected));
   }
 
   const refused: [name: string, document: unknown, operation: unknown, code: 400 | 422][] = [
-    ["removing nothing", {}, { op: "remove", path: "/a" }, 422],
+    ["removing a missing value", {}, { op: "remove", path: "/a" }, 422],
     ["an index past the end", [1], { op: "remove", path: "/1" }, 422],
     ["an index too far back", [1], { op: "remove", path: "/-2" }, 422],
-    ["an index that is no number", [1], { op: "replace", path: "/x", value: 1 }, 422],
+    ["an index that is not a number", [1], { op: "replace", path: "/x", value: 1 }, 422],
     ["a path through a scalar", { a: 1 }, { op: "add", path: "/a/b", value: 1 }, 422],
     ["a failed test", { a: 1 }, { op: "test", path: "/a", value: 2 }, 422],
     ["an unknown operation", {}, { op: "merge", path: "/a" }, 422],
     ["add without a value", {}, { op: "add", path: "/a" }, 422],
     ["an operation without a path", {}, { op: "add" }, 400],
-    ["an operation that is no object", {}, "add", 400],
+    ["an operation that is not an object", {}, "add", 400],
   ];
   for (const [name, document, operation, expected] of refused) {
     test(`rejects ${name}`, () => expect(code(() => apply(document, operation))).toBe(expected));

@@ -105,7 +105,7 @@ describe("applying", () => {
       { "$setElementOrder/containers": [{ name: "a" }], containers: [c] },
       400,
     ],
-    ["an order that is no list", { "$setElementOrder/containers": { name: "a" } }, 400],
+    ["an order that is not a list", { "$setElementOrder/containers": { name: "a" } }, 400],
     ["lists in lists", containers([] as unknown as JsonObject), 422],
   ];
   for (const [name, patch, code] of refused) {

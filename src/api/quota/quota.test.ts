@@ -45,7 +45,7 @@ const resizing = (desired: string[], actual: string[], reason?: string) => {
 const oneByte = { resources: { requests: { storage: "1" } } };
 const ports = [{ port: 1 }, { port: 2, nodePort: 30002 }];
 
-describe("usage", () => {
+describe("quota usage", () => {
   test.each<[string, CountedObject, Record<string, string>]>([
     ["a pod without requests", pod(), { "count/pods": "1", pods: "1" }],
     [
@@ -128,7 +128,7 @@ describe("usage", () => {
       { group: "apps", plural: "deployments", object: { metadata: {} } },
       { "count/deployments.apps": "1" },
     ],
-  ])("%s", (_, counted, expected) => {
+  ])("is computed for %s", (_, counted, expected) => {
     expect(formatAmounts(usageOf(counted, nowMs))).toEqual(expected);
   });
 
@@ -148,7 +148,7 @@ describe("usage", () => {
   });
 });
 
-describe("scopes", () => {
+describe("quota scopes", () => {
   const besteffort = pod();
   const burstable = pod(asking({ cpu: "1" }));
   const withDeadline = pod({ activeDeadlineSeconds: 5 });
@@ -171,7 +171,7 @@ describe("scopes", () => {
     [selector("NotIn", "low"), high, true],
     [selector("DoesNotExist"), besteffort, true],
     [{ scopes: ["BestEffort"] }, service({ type: "ClusterIP" }), false],
-  ])("%p", (spec, counted, expected) => {
+  ])("%p counts only matching objects", (spec, counted, expected) => {
     const hard = { pods: "9", services: "9" };
     expect(usageIn({ ...spec, hard }, counted, nowMs).size > 0).toBe(expected);
   });
@@ -189,9 +189,9 @@ describe("a quota", () => {
   };
 
   test.each<[string, ReturnType<typeof ask>, unknown]>([
-    ["has room", ask(quota({ pods: "2" }, { pods: "1" }), pod()), { pods: "2" }],
+    ["with capacity left admits the request", ask(quota({ pods: "2" }, { pods: "1" }), pod()), { pods: "2" }],
     [
-      "is full",
+      "that is full rejects the request",
       ask(quota({ pods: "2", cpu: "1" }, { pods: "2", cpu: "750m" }), pod(asking({ cpu: "500m" }))),
       "exceeded quota: q, requested: cpu=500m,pods=1, used: cpu=750m,pods=2, limited: cpu=1,pods=2",
     ],
@@ -203,8 +203,12 @@ describe("a quota", () => {
       ),
       "failed quota: q: must specify limits.memory for: a,b; requests.cpu for: b",
     ],
-    ["that was not counted yet", ask(quota({ pods: "2" }, {}), pod()), "status unknown for quota: q, resources: pods"],
-    ["for other kinds", ask(quota({ services: "1" }, { services: "1" }), pod()), "notApplicable"],
+    [
+      "that was not counted yet rejects the request",
+      ask(quota({ pods: "2" }, {}), pod()),
+      "status unknown for quota: q, resources: pods",
+    ],
+    ["for other kinds is ignored", ask(quota({ services: "1" }, { services: "1" }), pod()), "notApplicable"],
     [
       "accepts a pod with any pod-level amount",
       ask(
@@ -252,9 +256,13 @@ describe("a quota", () => {
       { "requests.storage": "3" },
     ],
 
-    ["without a status", ask({ metadata: { name: "q" }, spec: { hard: { pods: "0" } } }, pod()), "notApplicable"],
     [
-      "of node ports that a service gets by an update",
+      "without a status is ignored",
+      ask({ metadata: { name: "q" }, spec: { hard: { pods: "0" } } }, pod()),
+      "notApplicable",
+    ],
+    [
+      "counts node ports that an update adds to a Service",
       ask(
         quota({ "services.nodeports": "1" }, { "services.nodeports": "0" }),
         service({ type: "NodePort", ports }),
@@ -272,7 +280,7 @@ describe("a quota", () => {
       { services: "2", "services.nodeports": "2" },
     ],
     [
-      "of an update that changes no amount",
+      "is not charged for an update that changes no amount",
       ask(quota({ services: "1" }, { services: "1" }), service({ ports }), service({})),
       "notApplicable",
     ],
@@ -293,7 +301,7 @@ test.each([
   ).toBe(count);
 });
 
-test("devices count as their class's extended resource, unless their pod has paid for them", () => {
+test("devices count as their class's extended resource, unless their pod is already charged for them", () => {
   const owner = pod(asking({ "a.b/gpu": "2" }), { metadata: { name: "p", uid: "u" } }).object as Pod;
   const counted = devices([{ deviceClassName: "gpu", count: 3 }]);
   const generated = {

@@ -46,7 +46,7 @@ test("merge keys and map keys are fields of the elements, which are required or 
   }
 });
 
-describe("facts that other code relies on", () => {
+describe("properties that other code relies on", () => {
   test("fields of inlined structs are in the parent", () => {
     const volume = typeOf("core/v1.Volume");
     expect(volume.members.map(({ name }) => name)).toEqual(["name", ""]);
@@ -54,7 +54,7 @@ describe("facts that other code relies on", () => {
     expect(typeOf("core/v1.Probe").field("httpGet")?.type.name).toBe("core/v1.HTTPGetAction");
   });
 
-  test("markers", () => {
+  test("fields carry upstream's markers", () => {
     expect(typeOf("core/v1.PodSpec").field("containers")).toMatchObject({
       patchMergeKey: "name",
       patchStrategies: ["merge"],
@@ -82,7 +82,7 @@ describe("facts that other code relies on", () => {
     expect(typeData("core/v1.ConditionStatus")?.closed).toBeUndefined();
   });
 
-  test("names in Go's format", () => {
+  test("type names use Go's format", () => {
     expect(goName(typeOf("core/v1.PodSpec").field("containers")!.type)).toBe("[]v1.Container");
     expect(goName(typeOf("core/v1.Secret").field("data")!.type)).toBe("map[string][]uint8");
     expect(goName(typeOf("core/v1.ResourceRequirements").field("limits")!.type)).toBe("v1.ResourceList");

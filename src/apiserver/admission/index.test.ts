@@ -102,7 +102,7 @@ test("a configuration error names the plugin", async () => {
   });
 });
 
-test("an unscheduled pod's result is reusable until an object that the plugins read changes", () => {
+test("an unscheduled pod's admission result is reusable until an object that the plugins read changes", () => {
   const chain = new AdmissionChain(enabledPlugins(plugins, { enable: ["AlwaysPullImages"], disable: [] }));
   expect(chain.isReusable(requestOf({ object: {} }))).toBe(true);
   expect(chain.isReusable(requestOf({ object: { spec: { nodeName: "n1" } } }))).toBe(false);

@@ -110,7 +110,7 @@ test("in the blocking modes, requests wait", async () => {
   }
 });
 
-test("large events lose their bodies, or are lost", () => {
+test("oversized audit events are stripped of their bodies, or dropped", () => {
   const truncate = { eventSizeMax: 4, batchSizeMax: 6 };
   const { backend, batches } = start({ truncate });
   void backend.process(event("too long", "ok"));
@@ -120,7 +120,7 @@ test("large events lose their bodies, or are lost", () => {
   expect(backend.lost).toBe(2);
 });
 
-test("the webhook gets an EventList, and failed calls are repeated with longer pauses", async () => {
+test("the webhook gets an EventList, and failed calls are retried with backoff", async () => {
   const world = createFakeWorld();
   const calls: [number, unknown][] = [];
   const send = (body: string) => {

@@ -54,7 +54,7 @@ rules:
 - { level: Metadata }
 `);
 
-describe("a policy", () => {
+describe("an audit policy", () => {
   const level = levelWith(cloud);
   const node = user("system:node:n1", "system:nodes");
 
@@ -77,7 +77,7 @@ describe("a policy", () => {
     ["GET /apis/apps/v1/deployments", jane, "Request"],
     ["DELETE /apis/apps/v1/namespaces/a/deployments/b", jane, "RequestResponse"],
     ["GET /apis/batch/v1/jobs", jane, "Metadata"],
-  ] as const)("%s by %p", (request, as, expected) => {
+  ] as const)("selects the audit level for %s by %p", (request, as, expected) => {
     expect(level(request, as)).toBe(expected);
   });
 
@@ -155,7 +155,7 @@ test.each([
     "[{level: Request, verbs: [create], resources: [{group: authentication.k8s.io}]}]",
     ["authentication.k8s.io/tokenreviews"],
   ],
-])("%s wants bodies with secrets of %j", (rules, resources) => {
+])("with the rules %s, the bodies of %j are withheld because they contain secrets", (rules, resources) => {
   expect(withheldResources(policyKind.parse(`${head}rules: ${rules}`))).toEqual(resources);
 });
 

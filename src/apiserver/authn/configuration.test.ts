@@ -38,7 +38,7 @@ test.each<object>([
     ...claimRules({ claim: "a" }, { expression: "claims. ? email_verified.orValue(true) == true" }),
   },
   extra("a.io/b/c", "notk8s.io/a", "k8s.io.example/a"),
-])("an issuer may have %j", (changes) => {
+])("an issuer with %j is valid", (changes) => {
   expect(problemsOf({ jwt: [entry(changes)] })).toEqual([]);
 });
 

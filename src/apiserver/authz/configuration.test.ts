@@ -57,7 +57,7 @@ test.each<[string, unknown]>([
   ['[0].name: Invalid value: "A": authorizer name is invalid', [{ ...rbac, name: "A" }]],
   ['[0].webhook: Invalid value: "non-null": may only be specified when type=Webhook', [{ ...hook(), ...rbac }]],
   ["[0].webhook: Required value: required when type=Webhook", [{ type: "Webhook", name: "a" }]],
-])("authorizers%s", (problem, authorizers) => {
+])("reports the error authorizers%s", (problem, authorizers) => {
   expect(() => read(authorizers)).toThrow(`authorizers${problem}`);
 });
 
@@ -88,6 +88,6 @@ test.each<[string, object]>([
   ["matchConditions[1].expression: Required value", conditions("true", undefined)],
   ['matchConditions[1].expression: Duplicate value: "true"', conditions("true", "true")],
   ['matchConditions[0].expression: Invalid value: "1": must evaluate to bool but got int', conditions("1")],
-])("a webhook's %s", (problem, changes) => {
+])("reports the webhook error %s", (problem, changes) => {
   expect(() => read([hook(changes)])).toThrow(new Error(`authorizers[0].${problem}`));
 });

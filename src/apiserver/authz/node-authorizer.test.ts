@@ -122,7 +122,7 @@ test.each([
   ["clusterimages.kubun.dev /x", "get list watch create update delete", ""],
   ["services", "get list watch", ""],
   ["secrets.example.com a/used", "", ""],
-])("on %s, a kubelet has the verbs %p", async (target, granted, oneReason) => {
+])("on %s, a kubelet is allowed the verbs %p", async (target, granted, oneReason) => {
   const decisions = await Promise.all(verbs.map((verb) => decide(verb, target)));
   expect(verbs.filter((_, index) => decisions[index]!.allowed).join(" ")).toBe(granted);
   expect(decisions.map(({ reason }) => reason)).toContain(oneReason);
@@ -144,7 +144,7 @@ test.each([
   { ...kubelet, groups: [] },
   { ...kubelet, username: "oidc:system:node:n1" },
   { ...kubelet, username: "system:node:" },
-])("%j is not a node", (user) => {
+])("the user %j is not authorized as a node", (user) => {
   expect(authorizerFor("").authorize(user, attributesOf("get", "services"))).toBeUndefined();
   expect(authorizerFor("").rulesFor(user, "")).toBeUndefined();
 });
@@ -158,7 +158,7 @@ test.each([
   ["system:kube-proxy", "secrets.example.com a/Secret", ""],
   ["system:kube-proxy", "pods a/Secret", ""],
   ["jane", "secrets a/Secret", ""],
-])("by reference, %s has on %s the verbs %p", (username, target, granted) => {
+])("through object references, %s may access %s with the verbs %p", (username, target, granted) => {
   const authorizer = createProxyAuthorizer(({ kind, name }) => name === kind || name === "");
   for (const verb of verbs)
     expect(authorizer.authorize({ username, groups: [] }, attributesOf(verb, target))).toEqual(

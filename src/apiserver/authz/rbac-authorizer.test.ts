@@ -108,7 +108,7 @@ describe("a role allows", () => {
     ],
     ["jane", "delete |pods shop p", 'RBAC: role.rbac.authorization.k8s.io "gone" not found'],
     ["jane", "delete |pods play p", ""],
-  ] as const)("%s, %s: says why", async (who, what, reason) => {
+  ] as const)("explains the decision for %s, %s", async (who, what, reason) => {
     expect((await authorizer.authorize(users[who], attributes(what))).reason).toBe(reason);
   });
 });

@@ -40,7 +40,7 @@ function allowed(held: readonly PolicyRule[]): string[] {
   return [...resources, ...urls].map((asked) => JSON.stringify(asked));
 }
 
-test("rules that cover others allow everything that these allow", () => {
+test("if rules cover other rules, they allow every request that the covered rules allow", () => {
   fc.assert(
     fc.property(rules, rules, (owned, wanted) => {
       if (missingRules(owned, wanted).length > 0) return;

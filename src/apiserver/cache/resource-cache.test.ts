@@ -68,7 +68,7 @@ describe("a watcher with a trigger", () => {
     expect(scene.candidates(keyTrigger(`${prefix}other/a`))).toEqual(["a"]);
   });
 
-  test("on a node gets the events of pods that come, change and leave", () => {
+  test("on a node gets the events of pods that are added, changed and removed", () => {
     const scene = new Scene();
     const mine = scene.watch(onNode("n1"));
     const other = scene.watch(onNode("n2"));
@@ -84,7 +84,7 @@ describe("a watcher with a trigger", () => {
   test.each([
     ["indexed", true, ["b", "c"]],
     ["not indexed", false, ["a", "b", "c", "d"]],
-  ])("looks at what is on its node, where that is %s", (_, isIndexed, expected) => {
+  ])("selects its candidate objects when the node field is %s", (_, isIndexed, expected) => {
     const scene = new Scene();
     scene.put("d", "n1");
     if (isIndexed) scene.cache.indexBy(nodeNameField, nodeNameOf(pods));

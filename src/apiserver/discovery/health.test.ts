@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { HealthChecks, serverChecks, type StartStep } from "./health.ts";
 
-test("a start hook fails until the step that does its work is complete", async () => {
+test("a post-start hook's health check fails until the step that does its work is complete", async () => {
   const completed = new Set<StartStep>(["cache"]);
   const health = new HealthChecks(serverChecks({} as never, { isOpen: true, completed }));
   const codeOf = async (hook: string) =>

@@ -19,7 +19,7 @@ const on = (verb: string, of: string, namespace = ""): Omit<FlowRequest, "user">
 };
 const at = (path: string): Omit<FlowRequest, "user"> => ({ verb: "get", path, resource: undefined });
 
-describe("a request belongs to", () => {
+describe("request classification", () => {
   const classifier = new Classifier(flowSchemas);
 
   test.each<[UserInfo, Omit<FlowRequest, "user">, string]>([
@@ -60,12 +60,12 @@ describe("a request belongs to", () => {
       on("list", "|pods", "a"),
       "service-accounts workload-low system:serviceaccount:kube-systems:x",
     ],
-  ])("%p", (who, what, expected) => {
+  ])("assigns a FlowSchema and priority level to %p", (who, what, expected) => {
     const { schema, level, distinguisher } = classifier.classify({ user: who, ...what })!;
     expect(`${schema.metadata.name} ${level} ${distinguisher}`.trim()).toBe(expected);
   });
 
-  test("nothing when no schema matches", () => {
+  test("returns nothing if no FlowSchema matches", () => {
     expect(new Classifier([]).classify({ user: user("jane"), ...at("/") })).toBeUndefined();
   });
 });
@@ -121,11 +121,11 @@ describe("seats", () => {
   });
 
   test.each([
-    ["own ones first", 9, 10, 0, true],
-    ["of others while they have some to spare", 12, 10, 0, true],
-    ["no more than these lend", 15, 10, 0, false],
-    ["nor what they use", 10, 10, 8, true],
-    ["nor what they use up", 10, 10, 10, false],
+    ["come from the level's own share first", 9, 10, 0, true],
+    ["are borrowed from levels with spare seats", 12, 10, 0, true],
+    ["are not borrowed beyond the lendable limit", 15, 10, 0, false],
+    ["can be borrowed from a partly busy level", 10, 10, 8, true],
+    ["cannot be borrowed from a fully busy level", 10, 10, 10, false],
   ])("%s", (_, executing, nominal, othersExecuting, expected) => {
     const mine = { nominal, lendable: 0, borrowableMax: Infinity, executing };
     const other = { nominal: 10, lendable: 5, borrowableMax: 0, executing: othersExecuting };

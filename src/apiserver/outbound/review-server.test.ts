@@ -6,7 +6,7 @@ test.each([
   ["ECONNRESET", 1, 2, "answered"],
   ["ECONNRESET", 9, 5, "failed"],
   ["ECONNREFUSED", 1, 1, "failed"],
-])("a review that meets %s %i times is sent %i times", async (code, failures, tries, outcome) => {
+])("a review that fails with %s %i times is sent %i times", async (code, failures, tries, outcome) => {
   const world = createFakeWorld();
   const send = mock(async (): Promise<Response> => {
     if (send.mock.calls.length <= failures) throw Object.assign(new Error(code), { code });

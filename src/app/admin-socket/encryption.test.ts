@@ -12,7 +12,7 @@ function rotate(writeKey: string, isActive: boolean) {
   ]);
 }
 
-test("a rotation creates a key only if all servers are up and no other key is on its way", async () => {
+test("a rotation creates a key only if all servers are up and no other key is being distributed", async () => {
   expect([await rotate("newest", true), await rotate("old", true)]).toEqual(["created", "newest"]);
   await expect(rotate("newest", false)).rejects.toThrow(": m2. Nothing was changed");
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { tryConnect } from "./try-connect.ts";
 
-test("a kubelet's port answers, refuses, or is impossible; the promise never rejects", async () => {
+test("connecting to a kubelet's port reports success, refusal or an invalid port, and never throws", async () => {
   const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const { port } = listener;
   const to = (target: { readonly port: number; readonly address?: string }) =>

@@ -65,7 +65,7 @@ test("log records carry the component id, including the runner's own records", a
   ]);
 });
 
-describe("a list", () => {
+describe("a component list", () => {
   test("starts in order, stops in reverse order, and skips disabled components", async () => {
     const { runner, events, recording } = setUp();
     const dns = recording("dns", { isEnabled: ({ disabled }) => !disabled.has("dns") });
@@ -82,7 +82,7 @@ describe("a list", () => {
     expect(await runner.status()).toEqual([]);
   });
 
-  test("gives a component the environment, what it needs, and nothing else", async () => {
+  test("gives a component the environment, its dependencies, and nothing else", async () => {
     const { runner, recording } = setUp();
     const port = defineSlot<number>("port");
     const storage = defineSlot<number>("storage");

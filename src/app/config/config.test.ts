@@ -28,7 +28,7 @@ describe("settings", () => {
     expect(resolveConfig({ dataDir, nodeName: "given" }).nodeName).toBe("given");
   });
 
-  test("defaults", () => {
+  test("have the expected defaults", () => {
     const config = resolveConfig({ dataDir: "/data", nodeName: "Node-1" });
     expect(config).toMatchObject({
       dataDirectory: "/data",
@@ -133,7 +133,7 @@ describe("the configuration file", () => {
     return readConfigFile(path);
   };
 
-  test("settings in camel case; numbers and lists as YAML has them", () => {
+  test("accepts camel-case keys, and YAML numbers and lists", () => {
     expect(read("nodeName: n1\napiPort: 7443\ndisable: [dns]\n")).toEqual({
       nodeName: "n1",
       apiPort: 7443,
@@ -180,5 +180,6 @@ describe("the configuration file", () => {
     const config = resolveConfig({ config: path, label: [], maxPods: "8" });
     expect([config.labels, config.maxPods]).toEqual([{ disk: "ssd" }, 8]);
   });
-  test("a missing file", () => expect(() => readConfigFile(join(folder, "none"))).toThrow("does not exist"));
+  test("is reported if it is missing", () =>
+    expect(() => readConfigFile(join(folder, "none"))).toThrow("does not exist"));
 });

@@ -28,7 +28,7 @@ describe("agent join on a directory with a node", () => {
     ["a server stays in a cluster that works", server, "former", "member", "restart"],
     ["a server of a lost cluster joins", server, "former", "silent", "join"],
     ["a removed node joins", {}, "former", "former", "join"],
-    ["a worker with later authorities joins", {}, "foreign", "silent", "join"],
+    ["a worker with newer CAs joins", {}, "foreign", "silent", "join"],
     ["a node that has left joins", { hasLeft: true }, "silent", "silent", "join"],
     ["the only server of another cluster is refused", { ...server, servers: [] }, "foreign", "silent", "of its own"],
   ])("%s", async (_, fields, ofPeer, ofOwn, expected) => {
@@ -102,7 +102,7 @@ describe("the files of a former membership", () => {
     expect(step).toBeGreaterThan(20);
   });
 
-  test("are kept ten times, and then the user must delete some", () => {
+  test("are kept for up to ten memberships, after which the user must delete some", () => {
     const paths = dataPaths(testFolder());
     for (let n = 1; n <= 10; n++) {
       checkSetAsideLimit(paths);

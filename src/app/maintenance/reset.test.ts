@@ -66,7 +66,7 @@ test("a reset of a copied data directory leaves the containers of the original a
   expect(steps).toEqual(["data", "containers", "data"]);
 });
 
-test("a reset keeps volumes, snapshots, backups and their keys, also when it is repeated", async () => {
+test("a reset keeps volumes, snapshots, backups and their keys, even when it is repeated", async () => {
   const dataDirectory = dataDirectoryWith([...userFiles, ...nodeFiles]);
   for (let round = 0; round < 2; round++) {
     await resetNode({ dataDirectory, keepData: false });
@@ -85,7 +85,7 @@ test("a reset keeps volumes, snapshots, backups and their keys, also when it is 
   expect(existsSync(dataDirectory)).toBe(false);
 });
 
-test("the records of untrusted host paths outlive a node like its volumes, and are not called foreign", async () => {
+test("the records of untrusted host paths outlive a node like its volumes, and are not reported as foreign files", async () => {
   const records = ["kubelet/trusted-symlinks.json", "kubelet/untrusted-directories.json"];
   const dataDirectory = dataDirectoryWith([...nodeFiles, ...records]);
   expect((await resetNode({ dataDirectory, keepData: false })).left).toEqual([]);
@@ -94,7 +94,7 @@ test("the records of untrusted host paths outlive a node like its volumes, and a
   expect(existsSync(dataDirectory)).toBe(false);
 });
 
-test("a reset of a node without such data leaves nothing", async () => {
+test("a reset of a node without such data leaves nothing behind", async () => {
   const dataDirectory = dataDirectoryWith(nodeFiles);
   await resetNode({ dataDirectory, keepData: false });
   expect(existsSync(dataDirectory)).toBe(false);
@@ -214,7 +214,7 @@ test.each<[string, string[], string[], string[]]>([
   for (const { path } of kept) expect(path).toMatch(/kept-\d{8}T\d{6}Z$/);
 });
 
-test("a first start that fails before it has joined leaves nothing", async () => {
+test("a first start that fails before it has joined leaves nothing behind", async () => {
   const root = testFolder();
   const found = surveyDataDirectory(root);
   const podLogsDir = addNode(root);

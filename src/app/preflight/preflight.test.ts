@@ -119,7 +119,7 @@ test("a start waits for an exiting process to release its port", async () => {
 /** The kernel's name for this process: `bun`, or `bun.exe` where npm put the binary. */
 const ownName = readFileSync("/proc/self/comm", "utf8").trim();
 
-describe("a start that cannot succeed says why, and leaves nothing", () => {
+describe("a start that cannot succeed says why, and leaves nothing behind", () => {
   test("a busy port, with the process that uses it", async () => {
     const directory = join(testFolder(), "data");
     const taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -167,7 +167,7 @@ describe("a start that cannot succeed says why, and leaves nothing", () => {
 });
 
 describe("reset", () => {
-  test("nothing to do where there is nothing", async () => {
+  test("does nothing if there is no data", async () => {
     expect(await resetNode({ dataDirectory: join(testFolder(), "none"), keepData: false })).toEqual({
       hadNode: false,
       isChanged: false,
@@ -191,7 +191,7 @@ describe("reset", () => {
   });
 });
 
-test("who listens is read out of /proc/net/tcp", () => {
+test("finds the listener on a port in /proc/net/tcp", () => {
   const text = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:192B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 111 1
    1: 0100007F:192B 0100007F:D431 01 00000000:00000000 00:00000000 00000000     0        0 222 1
@@ -221,7 +221,7 @@ describe("the admin socket", () => {
   });
 });
 
-test("the kubeconfig is what clients read, and for its owner only", () => {
+test("the kubeconfig can be parsed by clients, and only its owner can read it", () => {
   const path = join(testFolder(), "inner", "admin.kubeconfig");
   const client = { certificate: "CERT", key: createKey().key };
   const text = formatKubeconfig({ server: "https://127.0.0.1:6443", ca: "CA", client, user: "jane", context: "kubun" });

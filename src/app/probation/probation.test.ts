@@ -57,7 +57,7 @@ function begin(script: string) {
 }
 
 describe("a binary on probation", () => {
-  test("is installed when it has proven itself", async () => {
+  test("is installed when it passes probation", async () => {
     const probation = begin(`[ "$KUBUN_PROBATION" = "$PPID" ] && exit ${provenExitCode}`);
     expect(await probation.result()).toEqual({ type: "installed", isReplaced: true, problem: undefined });
   });
@@ -89,7 +89,7 @@ describe("a binary on probation", () => {
     await until(() => identifyProcess(part) === undefined);
   });
 
-  test("that times out is quoted from before the signal, and cannot prove itself any more", async () => {
+  test("that times out is reported with its output before the signal, and can no longer pass", async () => {
     using write = spyOn(process.stdout, "write").mockReturnValue(true);
     const probation = begin(
       `trap 'echo bye; exit ${provenExitCode}' TERM; printf 'no '; until [ -e "$1" ]; do sleep 0.01; done; echo quorum; sleep 600 & wait`,

@@ -67,7 +67,7 @@ async function startWithoutQuorum(...standIns: readonly StandIn[]) {
   };
 }
 
-test("a server without a quorum runs its pods, and stops that kubelet when the quorum is there", async () => {
+test("a server without a quorum runs its pods, and stops that kubelet when the quorum returns", async () => {
   const server = await startWithoutQuorum();
   expect(server.events).toEqual(["kubelet starts", "pods run"]);
   expect(await server.problems()).toEqual([]);
@@ -75,7 +75,7 @@ test("a server without a quorum runs its pods, and stops that kubelet when the q
   expect(server.events).toEqual(["kubelet starts", "pods run", "kubelet stops"]);
 });
 
-test("a start without a quorum that fails is a problem, until the quorum is there", async () => {
+test("a start without a quorum that fails is reported as a problem, until the quorum returns", async () => {
   const server = await startWithoutQuorum(standIn(kubeletClock, () => Promise.reject(new Error("the disk is full"))));
   expect(await server.problems()).toMatchObject([
     { code: "OfflineModeUnavailable", detail: expect.stringContaining("the disk is full") },

@@ -45,7 +45,7 @@ test("a worker switches away from a server that accepts connections but is not r
   expect(await inUse()).toBe(other);
 });
 
-test("a worker forwards neither to itself, nor for a client that looks for a server", async () => {
+test("a worker's API forwarder never forwards to itself, or for a client that is searching for a server", async () => {
   using server = startServer("server");
   const { [Symbol.dispose]: free, ...twin } = startServer("twin");
   free();

@@ -4,7 +4,7 @@ import { compareFields, parseFieldPath } from "./field-path.ts";
 
 describe("durations", () => {
   const cases = { "0": 0, "90s": 90_000, "5m": 300_000, "1h30m": 5_400_000, "1.5s": 1500, "500ms": 500, "-1s": -1000 };
-  for (const [text, ms] of Object.entries(cases)) test(text, () => expect(parseDuration(text)).toBe(ms));
+  for (const [text, ms] of Object.entries(cases)) test(`parses ${text}`, () => expect(parseDuration(text)).toBe(ms));
   for (const text of ["", "5", "5 m", "m5", "5d", "1m x"]) {
     test(`${JSON.stringify(text)} is rejected`, () => expect(() => parseDuration(text)).toThrow("is not a duration"));
   }
@@ -22,7 +22,8 @@ describe("field paths", () => {
     [".status.nothing.at.all", undefined],
     [".status.toString", undefined],
   ];
-  for (const [path, value] of cases) test(path, () => expect(parseFieldPath(path)(object)[0]).toBe(value as never));
+  for (const [path, value] of cases)
+    test(`resolves ${path}`, () => expect(parseFieldPath(path)(object)[0]).toBe(value as never));
   for (const path of ["{range .x}", ".a[x]"]) {
     test(`${path} is rejected`, () => expect(() => parseFieldPath(path)).toThrow("is not a JSONPath expression"));
   }

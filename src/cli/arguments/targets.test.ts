@@ -53,7 +53,7 @@ describe("objects in arguments", () => {
     ["all", [{ resource: pods }, { resource: nodes }]],
   ];
   for (const [line, expected] of cases) {
-    test(line, async () => expect(await parseTargets(session, line.split(" "))).toEqual(expected as never));
+    test(`parses ${line}`, async () => expect(await parseTargets(session, line.split(" "))).toEqual(expected as never));
   }
 
   for (const line of ["pod/a nodes", "pod/", "/a", "pod/a/b"]) {
@@ -74,7 +74,7 @@ test("all objects of a kind are selected only with --all or a selector", async (
   expect(await chooseObjects(session, ["node/n"], {})).toEqual([{ resource: nodes, name: { name: "n" } }]);
 });
 
-test("paths", () => {
+test("builds API paths for objects", () => {
   expect(targetPath(session, { resource: pods }, {})).toBe("/api/v1/namespaces/default/pods");
   expect(targetPath(session, { resource: pods }, { allNamespaces: true, selector: "a=b" })).toBe(
     "/api/v1/pods?labelSelector=a%3Db",
@@ -87,7 +87,7 @@ describe("manifests", () => {
   const names = (objects: readonly { metadata: { name?: string } }[]) =>
     objects.map((each) => each.metadata.name ?? "");
 
-  test("several documents, empty documents, and lists", () => {
+  test("can contain several documents, empty documents and lists", () => {
     expect(names(parseManifest("x", `${object("a")}---\n---\n${object("b")}`))).toEqual(["a", "b"]);
     const list = {
       apiVersion: "v1",
@@ -110,7 +110,7 @@ describe("manifests", () => {
       expect(() => parseManifest("x", text)).toThrow(words));
   }
 
-  test("files, directories sorted by name, -R, standard input", async () => {
+  test("are read from files, sorted directories, -R and standard input", async () => {
     const folder = testFolder();
     mkdirSync(join(folder, "m"));
     for (const [path, name] of [

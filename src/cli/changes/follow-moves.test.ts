@@ -4,7 +4,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { Io } from "../terminal/io.ts";
 import { followMoves } from "./follow-moves.ts";
 
-test("a command waits for a long copy, but not for a disruption budget that never yields", async () => {
+test("a command waits for a long volume copy, but not for a disruption budget that never allows an eviction", async () => {
   const world = createFakeWorld();
   let status: VolumeMove["status"] = { phase: "Copying" };
   const read = async () => [{ metadata: { name: "pv" }, spec: { volumeName: "pv", from: "m1" }, status }];

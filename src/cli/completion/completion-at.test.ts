@@ -6,7 +6,7 @@ import { completionAt } from "./completion-at.ts";
 const program = await createProgram(bufferIo().io);
 const at = (...words: string[]) => completionAt(program, words);
 
-describe("the words that can come next", () => {
+describe("shell completion", () => {
   const cases: readonly (readonly [readonly string[], object])[] = [
     [
       ["rollout", "un"],
@@ -51,14 +51,14 @@ describe("the words that can come next", () => {
     test(JSON.stringify(words.join(" ")), () => expect(at(...words)).toMatchObject(expected));
   }
 
-  test("commands, but not the hidden one", () => {
+  test("offers commands, except hidden commands", () => {
     const { source } = at("");
     if (source.type !== "words") throw new Error(source.type);
     expect(source.words).toContain("get");
     expect(source.words).not.toContain("__complete");
   });
 
-  test("the flags of the command", () => {
+  test("offers the command's flags", () => {
     const { source } = at("wait", "pod/x", "--");
     expect(source).toEqual({ type: "words", words: expect.arrayContaining(["--for", "--timeout", "--help"]) });
   });

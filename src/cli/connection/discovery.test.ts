@@ -44,7 +44,7 @@ describe("names of resources", () => {
     ["all", [pods, deployments, scalers]],
   ];
   for (const [word, expected] of cases) {
-    test(word, () => expect(catalogue.resolve(word)).toEqual(expected));
+    test(`resolves ${word}`, () => expect(catalogue.resolve(word)).toEqual(expected));
   }
 
   test("the error for an unknown name suggests a similar one", () => {
@@ -60,7 +60,7 @@ test("the error for a kind in the wrong version names the right one", () => {
   expect(() => catalogue.forKind("v1", "Nonsense")).toThrow('no matches for kind "Nonsense" in version "v1"');
 });
 
-test("edit distance", () => {
+test("computes the edit distance between names", () => {
   expect(editDistance("", "abc")).toBe(3);
   expect(editDistance("kitten", "sitting")).toBe(3);
   expect(editDistance("pods", "pods")).toBe(0);

@@ -63,7 +63,7 @@ test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied i
 });
 
 test.each(["/kubun/v1/upgrade/binaries/1", "/v2/loads/blobs/uploads/1"])(
-  "requests stay for a while on the server that has received %s",
+  "requests stick for a while to the server that has received %s",
   async (path) => {
     const busy = await echoing();
     const other = await echoing();
@@ -134,7 +134,7 @@ test.each<[Health, Health, string, number]>([
   ["without quorum", "without quorum", "a", 2_500],
   ["without power", "without quorum", "b", 2_500],
   ["without power", "without power", "none", 10_000],
-])("of a server %s and a server %s, the pool chooses %s within %d simulated ms", async (a, b, expected, ms) => {
+])("given a server %s and a server %s, the pool chooses %s within %d simulated ms", async (a, b, expected, ms) => {
   const { world, pool } = poolOf({ a, b });
   const choice = pool.choose().catch(String);
   await world.settle();

@@ -40,7 +40,7 @@ describe("layout", () => {
       ].join("\n"),
     );
   });
-  test("titles", () =>
+  test("field names become title-case headings", () =>
     expect(["minReadySeconds", "type", "podIPs"].map(title)).toEqual(["Min Ready Seconds", "Type", "Pod IPs"]));
   test("annotations are shortened to one line; machine-only ones are not printed", () => {
     expect(
@@ -53,7 +53,7 @@ describe("layout", () => {
   });
 });
 
-test("a pod", () => {
+test("describes a pod", () => {
   const pod = {
     apiVersion: "v1",
     kind: "Pod",
@@ -224,11 +224,11 @@ describe("states", () => {
       "no such image",
     ]);
   });
-  test("a container that a signal ended", () => {
+  test("describes a container killed by a signal", () => {
     const terminated = { exitCode: 143, signal: 15, reason: "Error", startedAt: created, finishedAt: created };
     expect(stateLines({ terminated }, nowMs)[0]).toBe("Terminated: Error, signal 15");
   });
-  test("an empty state", () => expect(stateLines({}, nowMs)).toEqual(["Waiting: not started yet"]));
+  test("describes an empty container state", () => expect(stateLines({}, nowMs)).toEqual(["Waiting: not started yet"]));
 });
 
 test("probes are printed with their default values", () => {

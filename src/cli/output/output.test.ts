@@ -53,10 +53,10 @@ describe("tables", () => {
   });
 });
 
-describe("data", () => {
+describe("data output", () => {
   const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "web" } };
   const deployment = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "web" } };
-  test("names", () => expect([pod, deployment].map(nameOf)).toEqual(["pod/web", "deployment.apps/web"]));
+  test("prints object names", () => expect([pod, deployment].map(nameOf)).toEqual(["pod/web", "deployment.apps/web"]));
   test("JSON ends with a newline; YAML has no document markers", () => {
     expect(formatData({ a: 1 }, "json")).toBe('{\n    "a": 1\n}\n');
     expect(formatData({ a: 1 }, "yaml")).toBe("a: 1\n");
@@ -65,10 +65,10 @@ describe("data", () => {
     expect(JSON.parse(formatList([pod], "json"))).toMatchObject({ kind: "List", items: [pod] });
     expect(JSON.parse(formatList([], "json"))).toMatchObject({ kind: "List", items: [] });
   });
-  test("the notes of dry runs", () => {
+  test("marks dry runs in the output", () => {
     expect([dryRunNote(), dryRunNote("client"), dryRunNote("server")]).toEqual(["", " (dry run)", " (server dry run)"]);
   });
-  test("sizes", () => {
+  test("formats sizes", () => {
     expect([999, 12_345, 127_149_589, 2_500_000_000].map(formatBytes)).toEqual([
       "1.0 kB",
       "12.3 kB",

@@ -50,7 +50,7 @@ describe("arguments in kubectl's notation", () => {
     ["exec -it web-1 -c side -- sh -c ls", { stdin: true, tty: true, container: "side" }],
   ];
   for (const [line, options] of cases) {
-    test(line, async () => {
+    test(`parses ${line}`, async () => {
       const seen = (await parse(line)).options;
       const defaults: Record<string, unknown> = { filename: [], headers: true, wait: true, watch: true };
       const unsaid = Object.entries(defaults).filter(
@@ -82,7 +82,7 @@ describe("arguments in kubectl's notation", () => {
 const { io, text } = bufferIo();
 const program = await createProgram(io);
 
-describe("the program", () => {
+describe("the CLI", () => {
   const visible = allCommands(program).filter(
     (command) => command.parent?.createHelp().visibleCommands(command.parent).includes(command) ?? true,
   );

@@ -12,7 +12,7 @@ test("without a terminal, no progress is shown, and output is printed", async ()
   expect({ value, text: text(), errors: errors() }).toEqual({ value: 7, text: "result\n", errors: "" });
 });
 
-test("the progress line is cleared before output and at the end, also when the work fails", async () => {
+test("the progress line is cleared before output and at the end, even when the work fails", async () => {
   const seen: string[] = [];
   const { promise: drawn, resolve } = Promise.withResolvers<void>();
   const { io } = bufferIo({

@@ -19,22 +19,22 @@ test("a node's report is stored unchanged, under the sender's name", () => {
   expect(parseReport("w1", { ...report, node: "other", more: 1 } as object)).toEqual(report);
 });
 
-test("a problem is cut, and has no control characters", () => {
+test("a problem message is truncated and stripped of control characters", () => {
   const { problem } = parseReport("w1", { ...report, problem: `no\n\u001B[2J${"x".repeat(5_000)}` })!;
   expect(problem).toStartWith("no [2Jxxx");
   expect(problem!.length).toBeLessThanOrEqual(1_000);
 });
 
-describe("refuses", () => {
+describe("a certificate report is rejected with", () => {
   const wrong: readonly (readonly [string, object])[] = [
     ["no lists", {}],
     ["an empty element", { certificates: [null] }],
-    ["an unknown authority", { authorities: [{ ...authority, name: "toString" }] }],
-    ["a time that is none", { certificates: [{ ...certificate, notAfterMs: "soon" }] }],
-    ["a time beyond the calendar", { authorities: [{ ...authority, notAfterMs: 1e300 }] }],
-    ["names that are no list", { certificates: [{ ...certificate, names: "w1" }] }],
-    ["commands for a terminal", { certificates: [{ ...certificate, names: ["\u001B[2J"] }] }],
-    ["a problem that is no text", { problem: {} }],
+    ["an unknown CA", { authorities: [{ ...authority, name: "toString" }] }],
+    ["an invalid time", { certificates: [{ ...certificate, notAfterMs: "soon" }] }],
+    ["an out-of-range time", { authorities: [{ ...authority, notAfterMs: 1e300 }] }],
+    ["names that are not a list", { certificates: [{ ...certificate, names: "w1" }] }],
+    ["terminal escape sequences", { certificates: [{ ...certificate, names: ["\u001B[2J"] }] }],
+    ["a problem that is not a string", { problem: {} }],
   ];
   test.each(wrong)("%s", (what, change) => {
     expect(parseReport("w1", what === "no lists" ? {} : { ...report, ...change })).toBeUndefined();

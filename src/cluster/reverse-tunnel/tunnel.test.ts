@@ -62,7 +62,7 @@ test("the server gets the connection that it asks for, or the node's reason", as
   });
 });
 
-test("a link that comes back keeps its connections, and a router that has forgotten them does not", async () => {
+test("connections survive a link outage, but not a router that loses its NAT state", async () => {
   const { world, client, network, losses } = await connect();
   network.isUp = false;
   await world.advance(20_000);
@@ -75,7 +75,7 @@ test("a link that comes back keeps its connections, and a router that has forgot
   expect([client.state, client.connections, losses.length]).toEqual(["open", 2, 1]);
 });
 
-test("a probe tells a living machine, a dead agent and a dead machine apart", async () => {
+test("a probe distinguishes a live machine, a dead agent and a dead machine", async () => {
   const stopped = await connect();
   expect(await stopped.probe()).toBe("accepted");
   stopped.client.stop();

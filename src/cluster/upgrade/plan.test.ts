@@ -183,7 +183,7 @@ describe("an upgrade", () => {
     expect(model.upgrade.phase).toBe("failed");
   });
 
-  test("with slow nodes, new leaders, crashes and aborts: one node at a time, and one version in the end", () => {
+  test("with slow nodes, new leaders, crashes and aborts, restarts one node at a time and ends with a single version", () => {
     const phases = new Set<string>();
     for (let seed = 1; seed <= 300; seed++) {
       const random = mulberry32(seed);
@@ -204,7 +204,7 @@ describe("an upgrade", () => {
   });
 });
 
-describe("the next state", () => {
+describe("the upgrade state machine", () => {
   const node = (name: string, report?: Partial<NodeReport>, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
     name,
     role: "worker",

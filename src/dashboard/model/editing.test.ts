@@ -21,7 +21,7 @@ describe("cursorAt", () => {
     ["spec:\n  containers:\n  - name: a\n\n  # note\n  vol", { path: ["spec"], word: "vol" }],
     ["spec:\n  a: 1\n---\n  x", { path: [], word: "x" }],
     ['a: "some text', undefined],
-  ])("%j", (before, cursor) => expect(cursorAt(before)).toEqual(cursor));
+  ])("locates the cursor in %j", (before, cursor) => expect(cursorAt(before)).toEqual(cursor));
 });
 
 test("typeAt reads the document around the cursor", () => {

@@ -70,7 +70,7 @@ describe("logs", () => {
     expect(highlighted("GET /a(b).", "A( !get")).toEqual(["GET /", "a(", "b)."]));
 });
 
-test("filters need all words and none of the excluded", () => {
+test("a filter matches rows with all included words and no excluded word", () => {
   expect(["web running", "web pending", "db pending"].filter(matcherOf(" WEB !running !"))).toEqual(["web pending"]);
 });
 
@@ -82,7 +82,7 @@ test("rows without a value come last in both directions", () => {
   ]);
 });
 
-test("the search puts equal names first, and knows verbs", () => {
+test("the search ranks exact names first, and recognizes verbs", () => {
   const all = ["my-web", "web-1", "web", "db"].map((title) => ({ title, keywords: "Pod" }));
   expect(bestMatches(all, "pod web", 9).map(({ title }) => title)).toEqual(["web", "web-1", "my-web"]);
   expect(["logs web", "logs", "constructor x"].map(parseCommand)).toEqual([
@@ -121,7 +121,7 @@ test("series that are sampled at different seconds add up without dips", () => {
   ]);
 });
 
-test("any object is a list of fields", () => {
+test("any object can be flattened to a list of fields", () => {
   const object = {
     kind: "Role",
     metadata: { name: "a" },
@@ -141,7 +141,7 @@ test("server warnings are read from the Warning header", () => {
   ]);
 });
 
-test("amounts are short", () => {
+test("quantities are formatted compactly", () => {
   expect([...[0, 0.0012, 0.25, 1.5].map(formatCores), ...[0, 1536, 2 ** 29].map(formatBinaryBytes)]).toEqual([
     "0",
     "1.2m",
@@ -153,7 +153,7 @@ test("amounts are short", () => {
   ]);
 });
 
-test("the form derives name and host, and names what is missing", () => {
+test("the form derives the name and host, and reports missing fields", () => {
   expect(["localhost:5000/acme/Web_Shop:1", "nginx@sha256:00", "9:1"].map(nameOfImage)).toEqual([
     "web-shop",
     "nginx",

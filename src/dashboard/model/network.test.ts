@@ -59,7 +59,7 @@ describe("reachOf", () => {
       ["85–90"],
     ],
     ["egress rules of another namespace", [outOf()], "other", "all"],
-  ])("%s", (_, specs, namespace, ports) => {
+  ])("computes the reachable ports with %s", (_, specs, namespace, ports) => {
     const policies = specs.map((spec) => ({ metadata: { namespace: "shop" }, spec: spec as NetworkPolicySpec }));
     const context = { policies, labelsOfNamespace: (team: string) => ({ team }) };
     expect(reachOf({ from: pod("web", namespace), to: pod("db") }, context).ports).toEqual(ports);

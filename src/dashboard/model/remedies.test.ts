@@ -11,7 +11,7 @@ test.each([
   [`agent taint node m3 ${key}-`, { type: "outOfService", node: "m3", isOut: false }],
   ["agent volume include m1:/srv", { type: "page", pageRef: { page: "feature", name: "volumes" } }],
   ["agent volume restore shop/data", undefined],
-] as const)("the button for %s", (command, remedy) => expect(remedyOf(command)).toEqual(remedy));
+] as const)("maps the remedy %s to a button", (command, remedy) => expect(remedyOf(command)).toEqual(remedy));
 
 test("putting a node back in service keeps its other taints", () => {
   const other = { key: "gpu", effect: "NoSchedule" } as const;

@@ -78,7 +78,7 @@ const table: readonly (readonly [string, readonly Node[], readonly Pod[], readon
   ],
 ];
 
-test.each(table)("%s", (_, someNodes, pods, violations) => {
+test.each(table)("checks scheduling invariants: %s", (_, someNodes, pods, violations) => {
   expect(findViolations({ nodes: someNodes, pods })).toEqual(violations);
 });
 
@@ -90,7 +90,7 @@ test("a pod may be pending while its victims are being deleted", () => {
   expect(findViolations({ nodes, pods: [leaving, waiting] })).toEqual([]);
 });
 
-test("the namespace selector of an anti-affinity", () => {
+test("honors the namespace selector of an anti-affinity term", () => {
   const away = { ...term("b"), namespaceSelector: { matchLabels: { team: "t" } } };
   const pods = [
     pod("a1", "n1", "1", { affinity: { podAntiAffinity: { [required]: [away] } } }),
@@ -103,7 +103,7 @@ test("the namespace selector of an anti-affinity", () => {
   ]);
 });
 
-test("the node taints policy of a topology spread", () => {
+test("honors the nodeTaintsPolicy of a topology spread constraint", () => {
   const [first, second] = nodes as [Node, Node];
   const tainted = { ...second, spec: { taints: [{ key: "k", effect: "NoSchedule" as const }] } };
   const spreadOver = (nodeTaintsPolicy: "Honor" | "Ignore") => {
@@ -114,7 +114,7 @@ test("the node taints policy of a topology spread", () => {
   expect(findViolations({ nodes: [first, tainted], pods: spreadOver("Ignore") })).toHaveLength(1);
 });
 
-test("volumes", () => {
+test("detects violated volume constraints", () => {
   const disk = (name: string, zone: string) => ({
     metadata: { name },
     spec: {
@@ -149,7 +149,7 @@ test("volumes", () => {
   ]);
 });
 
-test("devices", () => {
+test("detects invalid device allocations", () => {
   const claim = (name: string, device: string, ...users: readonly string[]) => ({
     metadata: { name, namespace: "ns" },
     spec: {},

@@ -14,7 +14,7 @@ test("the seed determines the order, and no fault repeats before all have run", 
   expect(new Set(namesOf(1)).size).toBe(faults.length);
 });
 
-test("a fault is left out with its reason if a program or a node is missing", () => {
+test("a fault is left out with its reason if a tool or a node is missing", () => {
   const only = ["kill", "isolate", "flush rules", "docker"];
   const { chosen, leftOut } = chooseFaults({ only, nodes: 1, hasProgram: (name) => name === "iptables" });
   expect(chosen.map(({ name }) => name)).toEqual(["kill", "docker"]);

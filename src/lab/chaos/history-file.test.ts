@@ -18,7 +18,7 @@ function operation(revision: number): Operation {
   };
 }
 
-test("a packed history is checked like the run itself", () => {
+test("a packed history file gives the same check result as the live run", () => {
   const model = new StoreModel();
   model.applied("m1", 2, [{ type: "put", kv }], 20);
   expect(checkHistory(packHistory([operation(2)], [], model))).toEqual([]);

@@ -73,7 +73,7 @@ describe("a silent failure", () => {
     ["a problem that ends before the outage", 1, { ...outage, alarms: both([12, 30]) }],
     ["a problem that flickers", 1, { ...outage, alarms: both([30, 31], [50, 51]) }],
     ["a node that is off", 0, { ...outage, alarms: { m1: [[15, 75]] }, off: [[10, 70]] }],
-  ])("%s: %d", (_, count, story) => {
+  ])("given %s, is counted %d times", (_, count, story) => {
     expect(judgeStatus(timelineOf(story)).silentFailures).toHaveLength(count);
   });
 });
@@ -89,7 +89,7 @@ describe("a false alarm", () => {
     ["one answer of one node before the first fault", 1, { faults: [[10, 20]], alarms: { m1: [[5, 5]] } }],
     ["a fault that does the application no harm", 0, { faults: [[10, 200]], alarms: both([10, 200]) }],
     ["a problem that ends within the grace time", 0, { faults: [[10, 20]], alarms: both([15, 79]) }],
-    ["a problem that outlasts it", 1, { faults: [[10, 20]], alarms: both([15, 81]) }],
+    ["a problem that outlasts the grace period", 1, { faults: [[10, 20]], alarms: both([15, 81]) }],
     ["an application that stays broken", 0, { faults: [[10, 20]], broken: [[10, 200]], alarms: both([15, 230]) }],
     ["a problem long before an outage", 1, { broken: [[200, 210]], alarms: both([100, 210]) }],
     [
@@ -103,7 +103,7 @@ describe("a false alarm", () => {
         alarms: both([150, 155]),
       },
     ],
-  ])("%s: %d", (_, count, story) => {
+  ])("given %s, is counted %d times", (_, count, story) => {
     expect(judgeStatus(timelineOf(story)).falseAlarms).toHaveLength(count);
   });
 
@@ -134,6 +134,6 @@ test("the effect of a fault ends with the next fault", () => {
   ]);
 });
 
-test("answers that stay the same take one entry for each node", () => {
+test("unchanged status responses are stored once per node", () => {
   expect(timelineOf({}).statuses).toHaveLength(2);
 });

@@ -71,7 +71,7 @@ describe("the next step of a pod", () => {
     ["running, with an end", pod("Running"), { ...life, runMs: 5 }, "finish"],
     ["finished", pod("Failed"), { ...life, runMs: 5 }, undefined],
     ["deleted", pod("Running", {}, { deletionTimestamp: "2026-01-01T00:00:00Z" }), life, "stop"],
-  ] as const)("%s", (_, given, itsLife, step) => expect(nextStep(given, itsLife)).toBe(step));
+  ] as const)("is computed for: %s", (_, given, itsLife, step) => expect(nextStep(given, itsLife)).toBe(step));
 });
 
 describe("pod lifecycle", () => {

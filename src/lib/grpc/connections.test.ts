@@ -145,7 +145,7 @@ function createPair(http2 = {}) {
 }
 
 describe("client and server", () => {
-  test("unary calls: responses, errors with any text, handler bugs, unknown methods", async () => {
+  test("unary calls handle responses, arbitrary error messages, handler bugs and unknown methods", async () => {
     const { ask, world } = createPair();
     expect(await ask(double, { value: 21 })).toBe(42);
     expect(await ask(fail, { value: 7 })).toBe("OutOfRange: über 7%");
@@ -312,7 +312,7 @@ describe("grpc-js", () => {
     for (const cleanup of cleanups.reverse()) await cleanup();
   });
 
-  test("as a client of our server: unary, errors, large messages, streams", async () => {
+  test("works as a client of our server, with unary calls, errors, large messages and streams", async () => {
     const { methods, held, seen } = createMethods();
     const server = listenGrpc({ address: "127.0.0.1", port: 0, tls: undefined, methods, log: world.log });
     cleanups.push(() => server.close());
@@ -349,7 +349,7 @@ describe("grpc-js", () => {
     expect(count).toBe(2_000);
   });
 
-  test("as a server for our client: unary, errors, large messages, streams", async () => {
+  test("works as a server for our client, with unary calls, errors, large messages and streams", async () => {
     const server = new grpc.Server({ "grpc.max_receive_message_length": -1 });
     cleanups.push(() => server.forceShutdown());
     server.addService(
@@ -399,7 +399,7 @@ describe("grpc-js", () => {
   });
 });
 
-test("a message split into chunks of any size", () => {
+test("reassembles a message split into chunks of any size", () => {
   const { client, server } = createPair();
   const answers: number[] = [];
   client.unary(double, { value: 5, padding: new Uint8Array(300) }, (_, response) => answers.push(response!.value));

@@ -32,18 +32,18 @@ const unhex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.repl
 describe("proto", () => {
   test.each<[string, Parameters<typeof Everything.encode>[0], string]>([
     ["nothing", {}, ""],
-    ["values that are absent ones", { number: 0, text: "", flag: false, blob: new Uint8Array(0), numbers: [] }, ""],
-    ["150, the handbook's example", { number: 150 }, "089601"],
+    ["omitted default values", { number: 0, text: "", flag: false, blob: new Uint8Array(0), numbers: [] }, ""],
+    ["150, the protobuf documentation's example", { number: 150 }, "089601"],
     ["-1 as ten bytes", { number: -1 }, "08ffffffffffffffffff01"],
     ["the largest safe integer", { number: Number.MAX_SAFE_INTEGER }, "08ffffffffffffff0f"],
     ["an identifier with its highest bit", { identifier: 2n ** 63n + 1n }, "1081808080808080808001"],
     ["text in UTF-8", { text: "é" }, "2202c3a9"],
-    ["a binary string, a byte a character", { binary: "\0\xff" }, "320200ff"],
+    ["a binary string, one byte per character", { binary: "\0\xff" }, "320200ff"],
     ["packed numbers", { numbers: [1, 300] }, "3a0301ac02"],
-    ["an empty message that is there", { leaf: {} }, "5200"],
-    ["messages, with a number of two bytes", { leaves: [{ number: 1 }, {}] }, "82040208018204 00"],
-    ["repeated texts, empty ones too", { texts: ["a", ""] }, "4201614200"],
-  ])("%s", (_, value, expected) => {
+    ["an empty message that is present", { leaf: {} }, "5200"],
+    ["messages with a two-byte field number", { leaves: [{ number: 1 }, {}] }, "82040208018204 00"],
+    ["repeated strings, including empty strings", { texts: ["a", ""] }, "4201614200"],
+  ])("encodes and decodes %s", (_, value, expected) => {
     expect(hex(Everything.encode(value))).toBe(expected.replace(/\s/g, ""));
     expect(hex(Everything.encode(Everything.decode(unhex(expected))))).toBe(expected.replace(/\s/g, ""));
   });
@@ -63,8 +63,8 @@ describe("proto", () => {
   });
 
   test.each([
-    ["a number without end", "0880"],
-    ["a number of eleven bytes", "08ffffffffffffffffffff01"],
+    ["an unterminated varint", "0880"],
+    ["a varint of eleven bytes", "08ffffffffffffffffffff01"],
     ["a length beyond the end", "220561"],
     ["a wrong wire type", "0a0161"],
     ["a group", "0b0c"],

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { rawTerminalSettings, terminalSettingsBytes } from "./terminal.ts";
 
-test("raw mode is what stty calls raw -echo", () => {
+test("raw mode matches stty raw -echo", () => {
   // The settings of `stty sane` on Linux, followed by the result of applying cfmakeraw(3).
   const sane = new Uint8Array(terminalSettingsBytes);
   new Uint32Array(sane.buffer, 0, 4).set([0o2400, 0o5, 0o277, 0o105073]);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { formatLabels, Histogram, Registry } from "./index.ts";
 
-test("each family with series is written with its help and its type", () => {
+test("each metric family with series is written with its help and its type", () => {
   const registry = new Registry();
   const requests = registry.counter("requests_total", "Requests");
   requests.add(1, formatLabels({ path: 'a"\\\n' }));
@@ -28,7 +28,7 @@ wait_seconds_count{verb="GET"} 3
 `);
 });
 
-test("a name is registered only once", () => {
+test("a metric name is registered only once", () => {
   const registry = new Registry();
   registry.gauge("connections", "Open connections");
   expect(() => registry.counter("connections", "Open connections")).toThrow("registered twice");

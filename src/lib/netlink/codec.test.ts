@@ -19,7 +19,7 @@ const hex = (bytes: Uint8Array): string =>
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
 describe("messages", () => {
-  test("header, attributes padded to four bytes, nesting", () => {
+  test("are encoded with a header, and nested attributes padded to four bytes", () => {
     const writer = new MessageWriter(8);
     writer.begin({ type: 16, flags: NLM_F.request | NLM_F.ack, sequence: 7 });
     writer.u8(0, 0).u16(0);
@@ -63,7 +63,7 @@ describe("messages", () => {
     expect(decodeString(bytes("65746830 00ff"))).toBe("eth0");
   });
 
-  test("acknowledgments: success, errno, and the kernel's message", () => {
+  test("acknowledgments are decoded as success, or as an errno with the kernel's message", () => {
     const message = (flags: number, body: string) => ({ type: 2, flags, sequence: 1, body: bytes(body) });
     const header = "24000000 10000500 01000000 00000000";
     expect(decodeAcknowledgement(message(0x100, `00000000 ${header}`))).toEqual({ errno: 0, detail: "" });
@@ -82,7 +82,7 @@ describe("nf_tables batches", () => {
     return decodeMessages(batch.finish().writer.bytes());
   }
 
-  test("begin, operations, end; only the last operation requests an acknowledgment", () => {
+  test("wrap operations in begin and end messages, and only the last operation requests an acknowledgment", () => {
     const all = messages(new NftBatch().addTable("t").deleteTable("t"));
     expect(all.map(({ type, flags, sequence }) => [type, flags, sequence])).toEqual([
       [0x10, 1, 1],

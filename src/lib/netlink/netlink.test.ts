@@ -41,7 +41,7 @@ describe.skipIf(cannotRun(noRoot))("kernel", () => {
     here[Symbol.dispose]();
   });
 
-  test("links: a veth with its peer elsewhere, changes, and deletion by group", () => {
+  test("creates a veth pair across namespaces, changes links, and deletes them by group", () => {
     using there = new TestNamespace();
     using other = there.run(() => new RouteSocket());
     const mac = Uint8Array.of(2, 0, 0, 0, 0, 1);
@@ -78,7 +78,7 @@ describe.skipIf(cannotRun(noRoot))("kernel", () => {
     expect(route.link("end-b")).toBeUndefined();
   });
 
-  test("addresses and routes", () => {
+  test("configures addresses and routes", () => {
     const interfaceIndex = route.link("lo")?.index ?? 0;
     expect(route.addAddress({ interfaceIndex, address: "10.9.0.1/32" })).toBe(true);
     expect(route.addAddress({ interfaceIndex, address: "10.9.0.1/32" })).toBe(false);

@@ -32,7 +32,7 @@ async function request(algorithm: typeof ecdsa | typeof rsa, names?: JsonGeneral
 
 const authority = () => createCa({ commonName: "test-ca", nowMs, validDays: 365 });
 
-test.each([ecdsa, rsa])("%p: a certificate for the names and the key of the request", async (algorithm) => {
+test.each([ecdsa, rsa])("%p: issues a certificate for the names and the key of the request", async (algorithm) => {
   const ca = await authority();
   const pem = await request(algorithm, [
     { type: "dns", value: "n1" },

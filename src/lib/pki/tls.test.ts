@@ -23,7 +23,7 @@ const client = await issueCertificate(ca, {
 const openssl = Bun.which("openssl");
 
 test.skipIf(cannotRun(!openssl && "openssl is not installed"))(
-  "OpenSSL verifies them strictly, each for its purpose only",
+  "OpenSSL verifies the generated certificates strictly, each for its purpose only",
   () => {
     const file = (name: string, text: string) => {
       writeFileSync(join(directory, name), text);
@@ -40,7 +40,7 @@ test.skipIf(cannotRun(!openssl && "openssl is not installed"))(
   },
 );
 
-test("both ends of a TLS connection accept them", async () => {
+test("both ends of a TLS connection accept the generated certificates", async () => {
   const tls = { ca: ca.certificate, requestCert: true, rejectUnauthorized: true };
   const accepted = Promise.withResolvers<TLSSocket>();
   const listener = createServer({ ...tls, cert: server.certificate, key: server.key }, accepted.resolve);

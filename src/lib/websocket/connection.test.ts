@@ -10,7 +10,7 @@ const roles: readonly WebSocketRole[] = [{ type: "server" }, { type: "client", n
 const more = 0x00;
 const final = 0x80;
 
-test("the accept key is that of the example in RFC 6455 §1.3", async () => {
+test("the accept key matches the example in RFC 6455 §1.3", async () => {
   expect(await acceptKeyOf("dGhlIHNhbXBsZSBub25jZQ==")).toBe("s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
 });
 
@@ -99,7 +99,7 @@ describe.each([...roles])("a $type", (role) => {
     ],
     ["reserved bits", 1002, [frame(final | 0x40 | opcodes.binary)]],
     ["a reserved opcode", 1002, [frame(final | 3)]],
-    ["the masking of its own role", 1002, [frame(final | opcodes.binary, "a", !isServer)]],
+    ["the wrong masking for the peer's role", 1002, [frame(final | opcodes.binary, "a", !isServer)]],
     ["a long ping", 1002, [frame(final | opcodes.ping, "x".repeat(126))]],
     ["a fragmented ping", 1002, [frame(more | opcodes.ping)]],
     ["a continuation without a message", 1002, [frame(final | opcodes.continuation)]],

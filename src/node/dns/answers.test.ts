@@ -159,7 +159,7 @@ describe("cluster names", () => {
     ["xcluster.local", "A", "forward"],
     ["", "NS", "forward"],
   ];
-  test.each(table)("%s %s", (name, type, expected) => {
+  test.each(table)("answers the query %s %s", (name, type, expected) => {
     expect(ask(name, type)).toBe(expected);
   });
 });
@@ -211,7 +211,7 @@ describe("names as in Docker", () => {
     ["my_app.edge", []],
     ["secret.edge", []],
     ["app.unrelated", []],
-  ])("%s is %j", (name, addresses) => expect(addressesOf(name)).toEqual(addresses));
+  ])("%s resolves to %j", (name, addresses) => expect(addressesOf(name)).toEqual(addresses));
 
   test("a node that cannot forward a virtual IP answers with the pods", () => {
     expect(addressesOf("app.shop", { ...withProxy, hasVirtualIps: false })).toEqual(["10.42.0.5", "10.42.0.6"]);

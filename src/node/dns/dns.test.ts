@@ -312,7 +312,7 @@ describe("DNS server", () => {
     expect(codeOf(await askUdp(question("example.com")))).toBe("SERVFAIL");
   });
 
-  test("an unreachable name server", async () => {
+  test("returns SERVFAIL if the upstream server is unreachable", async () => {
     await start();
     upstream.stop();
     expect(codeOf(await askUdp(question("example.com")))).toBe("SERVFAIL");
@@ -375,7 +375,7 @@ describe("DNS server", () => {
     expect(await lookUp("db.example")).toEndWith("192.0.2.7");
   });
 
-  test("an entry that has bypassed admission is a problem, and the others work", async () => {
+  test("an entry that has bypassed admission is reported as a problem, and the others work", async () => {
     const hosts = ["nas.example", "web.default.svc.cluster.local"].map((name) => ({ name, addresses: ["192.0.2.1"] }));
     await start({ configs: configsWith({ hosts }) });
     expect(await lookUp("nas.example")).toEndWith("192.0.2.1");

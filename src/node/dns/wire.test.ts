@@ -55,7 +55,7 @@ const records: DnsRecord[] = [
 ];
 
 describe("answers", () => {
-  test("every type of record, as another codec reads it", () => {
+  test("another codec can decode every record type", () => {
     const { decoded } = answered(
       { id: 4711, questions: [{ type: "ANY", name: "web.default.svc.cluster.local" }] as never },
       { code: "NOERROR", authoritative: true, answers: records },
@@ -128,7 +128,7 @@ describe("answers", () => {
 });
 
 describe("queries", () => {
-  test("name, type and flags", () => {
+  test("are decoded into name, type and flags", () => {
     const message = new Uint8Array(
       packet.encode({
         type: "query",

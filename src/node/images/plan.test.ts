@@ -44,10 +44,10 @@ test.each<[string, Facts, string[]]>([
   ["has failed to copy", { fails: true }, ["s1", "s2", "w1"]],
   ["is short of space", { isFull: true }, ["s1", "w1"]],
   ["is short of space, but has a copy", { holds: true, isFull: true }, ["s1", "s2"]],
-  ["has another processor", { architecture: "arm64" }, ["s1", "w1"]],
+  ["has another CPU architecture", { architecture: "arm64" }, ["s1", "w1"]],
   ["has another runtime", { annotations: {} }, ["s1", "w1"]],
-  ["reports nonsense", { annotations: { [imageReportAnnotation]: '{"held":7}' } }, ["s1", "w1"]],
-])("the replica nodes if the second server %s", (_, facts, replicaNodes) => {
+  ["reports invalid data", { annotations: { [imageReportAnnotation]: '{"held":7}' } }, ["s1", "w1"]],
+])("selects the nodes that store an image if the second server %s", (_, facts, replicaNodes) => {
   expect(replicaNodesOf(image, [node("w1"), node("s2", facts), node("s1", { holds: true })], nowMs)).toEqual(
     replicaNodes,
   );

@@ -179,7 +179,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     setNetworkNamespace(node.fd);
   });
 
-  test("the machine keeps following its router, and destroy leaves nothing", async () => {
+  test("the machine keeps following its router, and destroy leaves nothing behind", async () => {
     await pod("a", hostPort(8080));
     network.setPeers([{ podCidr: "fd00:42:0:1::/64", encapsulation: "routes", address: uplink.machineAddress }]);
     const settings = () => ["all/forwarding", "uplink/accept_ra"].map((name) => readSysctl(`net/ipv6/conf/${name}`));

@@ -110,7 +110,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
-  test("a repair that fails is a problem until it works, and does not keep other pods waiting", async () => {
+  test("a repair that fails is reported as a problem until it works, and does not keep other pods waiting", async () => {
     await pod("a");
     await pod("b");
     using route = new RouteSocket();
@@ -255,7 +255,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(knock()).toBeUndefined();
   });
 
-  test("host ports: on every address of the node, from everywhere, until the pod goes", async () => {
+  test("host ports are reachable on every node address until the pod is removed", async () => {
     const machine = outside({ gateway: false });
     const client = await pod("client");
     const a = await pod("a", [tcp(8080, 80), tcp(9090, 81, nodeAddress)]);
@@ -388,7 +388,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
-  test("host ports are put back after somebody flushed the rules", async () => {
+  test("host ports are restored after the rules are flushed", async () => {
     using tables = new NftSocket();
     const a = await pod("a", [tcp(8080, 80)]);
     const b = await pod("b", [tcp(8080, 81)]);

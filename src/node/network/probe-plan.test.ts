@@ -8,7 +8,7 @@ test("each node probes three others, and is probed by three", () => {
   expect(neighborsOf("a", [{ name: "a" }], 3)).toEqual([]);
 });
 
-test("a check is broken after three consecutive failures, and healthy after one success", () => {
+test("a connectivity check is unhealthy after three consecutive failures, and healthy after one success", () => {
   let counts: ReadonlyMap<string, number> = new Map();
   const verdicts = [..."xx.xxxx.x"].map((outcome) => {
     const failures = outcome === "x" ? [{ checkId: "DNS" }] : [];

@@ -18,13 +18,13 @@ const view = (isReady: boolean, ...reachable: string[]): LocalView => ({
 
 test.each<[string, LocalView | undefined, ServiceSpec, string[]]>([
   ["a local pod has its present address", view(true), {}, ["10.0.0.9"]],
-  ["a neighbor stays", view(true, "near"), {}, ["10.0.0.9", "near"]],
+  ["a neighbor's endpoint is kept", view(true, "near"), {}, ["10.0.0.9", "near"]],
   ["a request fails at once while the local pod starts", view(false), {}, []],
   ["a Service may publish unready pods", view(false), { publishNotReadyAddresses: true }, ["10.0.0.9"]],
   ["pods keep their own names", view(true), { clusterIP: "None" }, ["10.0.0.9", "near", "far"]],
-  ["all are tried if none is confirmed", { pods: [], reachable: [] }, {}, ["here", "near", "far"]],
+  ["all endpoints are tried if none is confirmed", { pods: [], reachable: [] }, {}, ["here", "near", "far"]],
   ["local pods are preferred before the kubelet has reported", undefined, {}, ["here"]],
-])("%s", (_, local, spec, expected) => {
+])("in offline mode, %s", (_, local, spec, expected) => {
   const services = [{ metadata: { namespace: "shop", name: "web" }, spec }];
   const slices = correctEndpoints(["here", "near", "far"].map(sliceOn), { nodeName: "here", services, local });
   const ready = slices

@@ -91,7 +91,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     return code === undefined;
   };
 
-  test("default deny, then by label and by named port; the node always reaches its pods", async () => {
+  test("deny by default, then allow by label and by named port; the node always reaches its pods", async () => {
     const web = await pod("web");
     const friend = await pod("friend");
     const stranger = await pod("stranger");
@@ -139,7 +139,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     expect(reaches(machine, web.ip, 8080)).toBe(true);
   });
 
-  test("egress by IP block with exceptions and port ranges; the name server stays reachable, the node does not", async () => {
+  test("allow egress by IP block with exceptions and port ranges; the name server stays reachable, the node does not", async () => {
     const machine = outside();
     const client = await pod("client");
     const other = await pod("other");

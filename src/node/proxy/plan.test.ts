@@ -27,7 +27,7 @@ const there = (address: string, conditions?: TestEndpoint["conditions"]): TestEn
 const http = [{ port: 8080 }];
 
 describe("frontends", () => {
-  test("one for each address and port", () => {
+  test("are created for each address and port", () => {
     const web = service(
       "web",
       "10.43.0.80",
@@ -59,7 +59,7 @@ describe("frontends", () => {
     ]);
   });
 
-  test("none for headless and ExternalName Services, for served addresses and for other proxies' Services", () => {
+  test("are not created for headless and ExternalName Services, for served addresses and for other proxies' Services", () => {
     const labelled = service("x", "10.43.0.1", [{}]);
     labelled.metadata.labels = { "service.kubernetes.io/service-proxy-name": "other" };
     for (const each of [
@@ -130,33 +130,33 @@ describe("frontends", () => {
   });
 });
 
-describe("endpoints", () => {
+describe("Service endpoints", () => {
   const web = service("web", "10.43.0.80", [{}]);
   const only = (...slices: readonly EndpointSlice[]): string | undefined => plan(web, ...slices)[0]?.split(" → ")[1];
 
   const table: [string, (string | TestEndpoint)[], string][] = [
-    ["ready ones", ["10.42.0.5", there("10.42.1.5")], "10.42.0.5:8080* 10.42.1.5:8080"],
-    ["not those that are not ready", ["10.42.0.5", { address: "10.42.0.6", conditions: notReady }], "10.42.0.5:8080*"],
-    ["not terminating ones while one is ready", ["10.42.0.5", there("10.42.1.5", terminating)], "10.42.0.5:8080*"],
+    ["include ready endpoints", ["10.42.0.5", there("10.42.1.5")], "10.42.0.5:8080* 10.42.1.5:8080"],
+    ["exclude unready endpoints", ["10.42.0.5", { address: "10.42.0.6", conditions: notReady }], "10.42.0.5:8080*"],
+    ["exclude terminating pods if any is ready", ["10.42.0.5", there("10.42.1.5", terminating)], "10.42.0.5:8080*"],
     [
-      "terminating ones that serve when none is ready",
+      "include serving, terminating endpoints if none is ready",
       [there("10.42.1.5", terminating), there("10.42.1.6", notReady)],
       "10.42.1.5:8080",
     ],
     [
-      "not terminating ones that no longer serve",
+      "exclude terminating endpoints that no longer serve",
       [there("10.42.1.5", { ready: false, serving: false, terminating: true })],
       "reject",
     ],
     ["absent conditions mean ready", [there("10.42.1.5", {})], "10.42.1.5:8080"],
     ["none", [], "reject"],
-    ["no IPv6", ["fd00::1"], "reject"],
+    ["exclude IPv6 addresses", ["fd00::1"], "reject"],
   ];
   test.each(table)("%s", (_name, endpoints, expected) => {
     expect(only(slice("web", endpoints, http))).toBe(expected);
   });
 
-  test("in the same order whatever the slices' order; one that moves between slices counts once and as ready", () => {
+  test("are ordered independently of their slices, and an endpoint that moves between slices counts once, as ready", () => {
     const first = slice("web", ["10.42.0.7", "10.42.0.5"], http);
     const second = slice("web", [{ address: "10.42.0.7", conditions: notReady }, "10.42.0.6"], http, { suffix: "2" });
     expect(only(first, second)).toBe("10.42.0.5:8080* 10.42.0.6:8080* 10.42.0.7:8080*");
@@ -170,7 +170,7 @@ describe("endpoints", () => {
   });
 });
 
-describe("policies", () => {
+describe("traffic policies", () => {
   const nodePort = (spec: Partial<Service["spec"]>): Service =>
     service("web", "10.43.0.80", [{ nodePort: 30080 }], { type: "NodePort", ...spec });
   const here = "10.42.0.5";
@@ -223,7 +223,7 @@ test("the ports of a Service share a limited number of endpoints", () => {
   expect(counts).toEqual(names.map(() => endpointsMax / 4));
 });
 
-describe("hints", () => {
+describe("topology hints", () => {
   const hinted = (address: string, zone: string, node?: string): TestEndpoint => ({
     ...there(address),
     hints: { forZones: [{ name: zone }], ...(node ? { forNodes: [{ name: node }] } : {}) },
@@ -237,20 +237,24 @@ describe("hints", () => {
   };
 
   test.each([
-    ["of this zone", [hinted("10.42.0.1", "a"), hinted("10.42.0.2", "b")], ["10.42.0.1"]],
-    ["all, if none is of this zone", [hinted("10.42.0.1", "b"), hinted("10.42.0.2", "c")], ["10.42.0.1", "10.42.0.2"]],
-    ["all, if a hint is missing", [hinted("10.42.0.1", "a"), there("10.42.0.2")], ["10.42.0.1", "10.42.0.2"]],
+    ["this zone's endpoints", [hinted("10.42.0.1", "a"), hinted("10.42.0.2", "b")], ["10.42.0.1"]],
     [
-      "of this node, before those of the zone",
+      "all endpoints if none is in this zone",
+      [hinted("10.42.0.1", "b"), hinted("10.42.0.2", "c")],
+      ["10.42.0.1", "10.42.0.2"],
+    ],
+    ["all endpoints if a hint is missing", [hinted("10.42.0.1", "a"), there("10.42.0.2")], ["10.42.0.1", "10.42.0.2"]],
+    [
+      "this node's endpoints before the zone's",
       [hinted("10.42.0.1", "a", "other"), hinted("10.42.0.2", "a", testNode), hinted("10.42.0.3", "a", testNode)],
       ["10.42.0.2", "10.42.0.3"],
     ],
     [
-      "of the zone, if none is of this node",
+      "the zone's endpoints if none is on this node",
       [hinted("10.42.0.1", "a", "other"), hinted("10.42.0.2", "b", "third")],
       ["10.42.0.1"],
     ],
-  ])("endpoints %s", (_name, endpoints, expected) => {
+  ])("select %s", (_name, endpoints, expected) => {
     expect(chosen(...endpoints)).toEqual(expected);
   });
 
@@ -275,9 +279,9 @@ test("no spelling of a node's IPv6 address can take the cluster's own ports", ()
 
 test.each<[string, readonly (string | TestEndpoint)[], readonly string[]]>([
   ["are left out", ["10.42.0.5", there("10.42.1.5")], ["10.42.0.5"]],
-  ["stay if they are the last", [there("10.42.1.5")], ["10.42.1.5"]],
+  ["are kept if there are no other endpoints", [there("10.42.1.5")], ["10.42.1.5"]],
   [
-    "stay if the others terminate",
+    "are kept if the other endpoints are terminating",
     [{ address: "10.42.0.5", conditions: terminating }, there("10.42.1.5")],
     ["10.42.1.5"],
   ],

@@ -36,7 +36,7 @@ async function refusal(work: Promise<unknown>): Promise<string> {
   );
 }
 
-describe("by term", () => {
+describe("leader election by Raft term", () => {
   function member(world: FakeWorld, storage: MemoryStorage, name: string) {
     const election = new TermElection(world);
     const callbacks = new Recorder();
@@ -139,7 +139,7 @@ test("a retry detects that an earlier attempt with an unknown outcome succeeded"
   expect(await refusal(write(storage, callbacks.leaderKey!))).toBe("written");
 });
 
-describe("by lease", () => {
+describe("leader election by lease", () => {
   function server(world: FakeWorld, storage: MemoryStorage, name: string) {
     const callbacks = new Recorder();
     return { callbacks, election: new LeaseElection({ world, storage, name, callbacks }) };

@@ -18,7 +18,7 @@ const settings = {
   nodePorts: { first: 30000, last: 32767 },
 };
 
-describe("tokens", () => {
+describe("join tokens", () => {
   const user = { node: "a", key: "k" };
 
   test("round-trip through formatting and parsing; other strings are rejected", () => {
@@ -338,7 +338,7 @@ describe("a new node's record", () => {
       [serverRecord(9, { name: "a" }), ...[1, 2, 3].map((id) => serverRecord(id))],
       server,
     ],
-  ])("after joining %s", async (_title, node, records, expected) => {
+  ])("has the expected fields after joining %s", async (_title, node, records, expected) => {
     const { service, storage, request } = await setUp();
     for (const record of records) await putNode(storage, record);
     const own = request("a", { address: "192.0.2.100", ...node });
@@ -405,7 +405,7 @@ test("a healthy node's name can be used only to repeat a rejoin", async () => {
   expect(await refusal(service.join({ ...own, formerProofs }))).toBe("joined");
 });
 
-test("a rejected takeover names everything that is in the way", async () => {
+test("a rejected takeover lists every reason", async () => {
   const { service, storage, request } = await setUp({ nodeState: async () => "not ready" });
   const join = () => refusal(service.join(request("m1", {}, "worker")));
   expect(await join()).toStartWith("Conflict: there is a Node called m1;");

@@ -36,7 +36,7 @@ function next(from: MembershipInput): string {
   return `${sorted(step.voters)}|${sorted(step.learners)}: ${step.why}`;
 }
 
-test("number of voters by number of servers", () => {
+test("the number of voters follows from the number of servers", () => {
   expect([1, 2, 3, 4, 5, 6, 7, 8].map((servers) => votersWanted(servers, 5))).toEqual([1, 1, 3, 3, 5, 5, 5, 5]);
   expect([1, 3, 7, 9].map((servers) => votersWanted(servers, 7))).toEqual([1, 3, 7, 7]);
   expect([3, 9].map((servers) => votersWanted(servers, 1))).toEqual([1, 1]);
@@ -87,7 +87,7 @@ describe("shrinking", () => {
     const four = [server(1), server(2), server(4)];
     expect(next(input(four, [1, 2, 3], [4]))).toBe("1,2,4|: member 3 has left, member 4 replaces it as a voter");
   });
-  test("of two voters the leader remains", () => {
+  test("of two voters, the leader keeps its vote", () => {
     expect(next(input([server(1), server(2)], [2, 1], [], { self: 2 }))).toBe("2|1: 1 voter is enough");
   });
   test("the only voter is kept, even without a record", () => {
@@ -189,11 +189,11 @@ describe("with at most three voters", () => {
       [3],
       "1,2,3|: promoting member 3 to",
     ],
-    ["an unwilling learner replaces no voter", [{}, {}, dead, learner], [1, 2, 3], [4], "nothing"],
+    ["a server that opted out of voting replaces no voter", [{}, {}, dead, learner], [1, 2, 3], [4], "nothing"],
     ["a surplus voter that left is not replaced", [{}, {}, {}, {}], [1, 2, 3, 9], [4], "1,2,3|4"],
-    ["a surplus voter that is unwilling is not replaced", [{}, {}, {}, learner, {}], [1, 2, 3, 4], [5], "1,2,3|4,5"],
+    ["a surplus voter that opted out is not replaced", [{}, {}, {}, learner, {}], [1, 2, 3, 4], [5], "1,2,3|4,5"],
     ["the only server keeps its vote", [learner], [1], [], "nothing"],
-    ["unwilling servers do not count", [{}, {}, learner], [1, 2], [3], "1|2,3"],
+    ["servers that opted out of voting do not count", [{}, {}, learner], [1, 2], [3], "1|2,3"],
     [
       "a silent voter is demoted first",
       [{}, {}, { silentMs: 3_000 }, { silentMs: 3_001 }],
@@ -201,11 +201,17 @@ describe("with at most three voters", () => {
       [],
       "1,2,3|4: 3 voters are enough",
     ],
-    ["volunteers are demoted last", [{}, voter, {}, voter, {}], [1, 2, 3, 4, 5], [], "1,2,4|3,5"],
-    ["a volunteer replaces neither the leader nor a volunteer", [{}, voter, voter, voter], [1, 2, 3], [4], "nothing"],
+    ["servers that asked to vote are demoted last", [{}, voter, {}, voter, {}], [1, 2, 3, 4, 5], [], "1,2,4|3,5"],
+    [
+      "a server that asked to vote replaces neither the leader nor another server that asked",
+      [{}, voter, voter, voter],
+      [1, 2, 3],
+      [4],
+      "nothing",
+    ],
     ["a promoted server replaces the leader last", [{}, promoted, promoted, promoted], [1, 2, 3], [4], "2,3,4|1"],
-    ["a volunteer replaces a silent voter first", [{}, {}, silent, voter], [1, 2, 3], [4], "1,2,4|3"],
-    ["a volunteer does not replace the only voter", [{}, voter], [1], [2], "nothing"],
+    ["a server that asked to vote replaces a silent voter first", [{}, {}, silent, voter], [1, 2, 3], [4], "1,2,4|3"],
+    ["a server that asked to vote does not replace the only voter", [{}, voter], [1], [2], "nothing"],
     ["a promoted server replaces the only voter", [voter, promoted], [1], [2], "2|1"],
     ["the only voter hands its vote over", [learner, {}], [1], [2], "2|1"],
     ["the only voter hands its vote over if it has left", [{}], [9], [1], "1|:"],

@@ -22,18 +22,18 @@ const chosen = (nodes: readonly NodeRecord[], dead: readonly number[], maxVoters
     .map(({ name }) => name)
     .join(" ");
 
-describe("workers that become servers", () => {
+describe("worker promotion", () => {
   const four = [1, 2, 3, 4].map((id) => server(id));
   const workers = [node("b", {}), node("a", {})];
 
-  test("none while enough servers are alive", () => {
+  test("promotes no worker while enough servers are alive", () => {
     expect(chosen([...four, ...workers], [])).toBe("");
     expect(chosen([...four, ...workers], [2])).toBe("a b");
     expect(chosen([...four, server(5), ...workers], [2])).toBe("");
     expect(chosen([...four, ...workers], [], 5)).toBe("a b");
   });
 
-  test("never one that joined as a worker, nor one without a peer address", () => {
+  test("skips nodes that joined as workers or have no peer address", () => {
     const others = [node("c", { isEligible: false }), node("d", { peerAddress: "" })];
     expect(chosen([...four, ...others], [1, 2])).toBe("");
   });

@@ -129,7 +129,7 @@ test.each<[string, TxnRequest, boolean, boolean]>([
     true,
     false,
   ],
-])("%s", (_, request, isChange, isDeletion) => {
+])("classifies %s for admission on a full disk", (_, request, isChange, isDeletion) => {
   expect(isAccepted({ type: "txn", request }, "all")).toBe(true);
   expect(isAccepted({ type: "txn", request }, "changes")).toBe(isChange);
   expect(isAccepted({ type: "txn", request }, "deletions")).toBe(isDeletion);

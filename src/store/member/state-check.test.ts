@@ -24,7 +24,7 @@ function group(everyEntries = 10) {
   return { checks, diverged, applied };
 }
 
-test("states are compared after the same entries everywhere", () => {
+test("all members compare their states at the same log indexes", () => {
   const { checks } = group();
   expect([9, 10, 11, 20].map((index) => checks.get(2)!.isDue(index))).toEqual([false, true, false, true]);
 });

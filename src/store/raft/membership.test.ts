@@ -40,7 +40,7 @@ test("every change ends at its target, in one step or two", () => {
   );
 });
 
-test("addresses follow the members", () => {
+test("addresses are added and removed with their members", () => {
   const current = { voters: [[1, 2, 3]], learners: [], addresses: { 1: "a", 2: "b", 3: "c" } };
   const next = planChange(current, { voters: [1, 4, 5], learners: [2], addresses: { 4: "d", 5: "e", 9: "no member" } });
   expect(next.addresses).toEqual({ 1: "a", 2: "b", 3: "c", 4: "d", 5: "e" });

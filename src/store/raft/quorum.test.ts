@@ -37,7 +37,7 @@ describe("reachedByQuorum", () => {
     );
   });
 
-  test("by example", () => {
+  test("returns the expected values for known examples", () => {
     const at = (...valueOf: readonly number[]) => reachedByQuorum([[1, 2, 3]], (id) => valueOf[id - 1]!);
     expect([at(5, 0, 0), at(5, 4, 0), at(5, 4, 3), at(5, 5, 5)]).toEqual([0, 4, 4, 5]);
     expect(reachedByQuorum([[1]], () => 7)).toBe(7);

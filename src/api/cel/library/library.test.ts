@@ -2,9 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { wrong } from "../test-examples.ts";
 
-const example = (name: string, text: string): void => test(name, () => expect(wrong(text)).toEqual([]));
+const example = (name: string, text: string): void =>
+  test(`evaluates the examples for ${name}`, () => expect(wrong(text)).toEqual([]));
 
-describe("standard", () => {
+describe("the CEL standard library", () => {
   example(
     "conversions",
     `
@@ -44,7 +45,7 @@ describe("standard", () => {
   );
 });
 
-describe("strings", () => {
+describe("the CEL strings library", () => {
   example(
     "parts",
     `
@@ -95,7 +96,7 @@ describe("strings", () => {
   );
 });
 
-describe("lists", () => {
+describe("the CEL lists library", () => {
   example(
     "Kubernetes'",
     `

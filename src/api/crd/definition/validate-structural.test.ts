@@ -13,7 +13,7 @@ function problems(spec: Schema, root: Schema = {}): string[] {
 const text: Schema = { type: "string" };
 const at = "s.properties[spec]";
 
-describe("structural", () => {
+describe("structural schemas", () => {
   test.each<[why: string, spec: Schema, expected: string[]]>([
     ["a simple schema", { type: "object", properties: { a: text } }, []],
     ["no type", {}, [`${at}.type: Required value: must not be empty for specified object fields`]],
@@ -61,7 +61,7 @@ describe("structural", () => {
         `${at}.pattern: Invalid value: "a(b": must be a valid regular expression, but isn't: error parsing regexp: missing closing ): \`a(b\``,
       ],
     ],
-  ])("%s", (_, spec, expected) => expect(problems(spec)).toEqual(expected));
+  ])("validates %s", (_, spec, expected) => expect(problems(spec)).toEqual(expected));
 
   test("the schema must specify fields that anyOf restricts at the root", () => {
     const root = { anyOf: [{ properties: { other: { minLength: 1 } } }] };
@@ -79,7 +79,7 @@ describe("structural", () => {
   });
 });
 
-describe("keywords", () => {
+describe("schema keywords", () => {
   const item = (own: Schema): Schema => ({ type: "object", properties: { name: text }, ...own });
   test.each<[why: string, spec: Schema, expected: string[]]>([
     ["an unknown type", { type: "text" }, [/Unsupported value: "text": supported values: "array", "boolean"/.source]],
@@ -121,7 +121,7 @@ describe("keywords", () => {
       },
       [],
     ],
-  ])("%s", (_, spec, expected) => {
+  ])("validates %s", (_, spec, expected) => {
     const found = problems(spec);
     expect(found).toHaveLength(expected.length);
     for (const [index, part] of expected.entries()) expect(found[index]).toContain(part);
@@ -138,7 +138,7 @@ describe("keywords", () => {
   });
 });
 
-describe("rules", () => {
+describe("CEL validation rules", () => {
   const ruled = (rule: object, own: Schema = { type: "integer" }): string[] =>
     problems({ ...own, "x-kubernetes-validations": [{ rule: "true", ...rule }] });
   const path = `${at}.x-kubernetes-validations[0]`;

@@ -34,7 +34,7 @@ test("a pod with all requests and limits does not change", () => {
   expect(subject).toEqual(pod(container("a", { cpu: "50m" })));
 });
 
-describe("out of range", () => {
+describe("LimitRange violations", () => {
   const both = pod(container("a", { cpu: "100m" }, { cpu: "1" }), container("b", { cpu: "400m" }, { cpu: "500m" }));
 
   test.each<[LimitRangeItem, Pod, string[]]>([
@@ -72,11 +72,11 @@ describe("out of range", () => {
         "maximum cpu usage per Container is 400m, but limit is 500m",
       ],
     ],
-  ])("%p", (item, subject, expected) => {
+  ])("are reported for a pod under the limit %p", (item, subject, expected) => {
     expect(podProblems(subject, range(item))).toEqual(expected);
   });
 
-  test("a claim", () => {
+  test("are reported for a PVC", () => {
     const claim = (storage: string): PersistentVolumeClaim =>
       ({ metadata: { name: "v" }, spec: { resources: { requests: { storage } } } }) as PersistentVolumeClaim;
     const limits = range({ type: "PersistentVolumeClaim", min: { storage: "2Gi" }, max: { storage: "4Gi" } });

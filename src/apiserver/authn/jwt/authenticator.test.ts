@@ -157,7 +157,7 @@ test.each<[object, string]>([
   [{ discovery: { issuer: url, jwks_uri: "keys" } }, "has no jwks_uri"],
   [{ discovery: { issuer: url, jwks_uri: [`${url}/keys`] } }, "has no jwks_uri"],
   [{ keys: null }, "the document has no list of keys"],
-])("an issuer that serves %j is a problem until a retry succeeds", async (broken, why) => {
+])("an issuer that serves %j is reported as a problem until a retry succeeds", async (broken, why) => {
   const token = await sign();
   const { world, served, review, authenticator } = start();
   const working = { ...served };

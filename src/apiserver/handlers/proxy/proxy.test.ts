@@ -4,7 +4,7 @@ import { checkReachable, parseProxyName, podAddress, splitProxyPath } from "./pr
 
 const own = "/api/v1/namespaces/default/services/web/proxy";
 
-test("names with scheme and port", () => {
+test("parses names with a scheme and a port", () => {
   expect(parseProxyName("web", "services")).toEqual({ isTls: false, name: "web", port: "" });
   expect(parseProxyName("web:http", "services")).toEqual({ isTls: false, name: "web", port: "http" });
   expect(parseProxyName("https:web:443", "services")).toEqual({ isTls: true, name: "web", port: "443" });
@@ -12,14 +12,14 @@ test("names with scheme and port", () => {
   for (const bad of ["ftp:web:1", ":80", "a:b:c:d"]) expect(() => parseProxyName(bad, "services")).toThrow("invalid");
 });
 
-test("the part of the path that is forwarded", () => {
+test("extracts the part of the path that is forwarded", () => {
   expect(splitProxyPath(`${own}/a%2Fb/c`, "services")).toEqual({ own, passed: "/a%2Fb/c" });
   expect(splitProxyPath(own, "services").passed).toBe("");
   const confusing = "/api/v1/namespaces/services/services/proxy/proxy/x";
   expect(splitProxyPath(confusing, "services").passed).toBe("/x");
 });
 
-test("a pod's port by number, by name, or its first", () => {
+test("selects a pod's port by number or name, and defaults to the first", () => {
   const ports = [{ name: "web", containerPort: 8080 }, { containerPort: 9090 }];
   const pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", ports }] }, status: { podIP: "10.42.0.2" } };
   const address = (name: string) => podAddress(pod, parseProxyName(name, "pods"));
@@ -53,7 +53,7 @@ describe("links", () => {
     ["https://elsewhere/x", "https://elsewhere/x"],
     ["//elsewhere/x", "//elsewhere/x"],
     ["mailto:a@b", "mailto:a@b"],
-  ])("%s → %s", (link, expected) => expect(proxiedLink(own, link, origin)).toBe(expected));
+  ])("%s is rewritten to %s", (link, expected) => expect(proxiedLink(own, link, origin)).toBe(expected));
 
   test("are rewritten only in pages and redirects", async () => {
     const page = '<a href="/x">x</a><img src="y.png">';

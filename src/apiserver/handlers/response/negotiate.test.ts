@@ -40,7 +40,7 @@ describe("negotiate", () => {
     [`${protobuf};as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1;g=meta.k8s.io`, "json table"],
     [`application/json;${partialList}`, "json metadata"],
     [`${protobuf};${partialList},application/json;${partialList},application/json`, "protobuf metadata"],
-  ])("list, %s", (accept, expected) => {
+  ])("selects the list format for Accept: %s", (accept, expected) => {
     expect(check(accept)).toBe(expected);
   });
 
@@ -67,7 +67,7 @@ test.each([
     "application/yaml",
     `only the following media types are accepted: application/json;stream=watch, ${protobuf};stream=watch`,
   ],
-])("watch, %s", (accept, expected) => {
+])("selects the watch format for Accept: %s", (accept, expected) => {
   expect(outcome(() => negotiateStream(accept, true))).toBe(expected);
 });
 
@@ -76,6 +76,6 @@ test.each([
   ["", "curl/8.1", true],
   ["?pretty=true", "kubectl/v1.36", true],
   ["?pretty=0", "curl/8.1", false],
-])("indentation: %s %s", (query, agent, expected) => {
+])("decides whether to pretty-print for %s %s", (query, agent, expected) => {
   expect(wantsIndentation(new URL(`https://api/${query}`), new Headers({ "user-agent": agent }))).toBe(expected);
 });

@@ -29,7 +29,7 @@ test("a template is cached for any name, until admission could decide differentl
   expect(isKnown(pod("b"))).toBe(false);
 });
 
-test("a copy has its own name, uid and time, as an object and as bytes", () => {
+test("a copy of a cached template has its own name, uid and time, as an object and as bytes", () => {
   const cache = new TemplateCache(random, () => 0);
   const key = cache.keyOf(path, pod("a"), by);
   const entry = { manager: "m", operation: "Update", time: "2026-01-01T00:00:00Z", fieldsV1: {} };

@@ -51,7 +51,7 @@ describe("the flags of OpenID Connect", () => {
       { oidcUsernamePrefix: "x:", oidcGroupsClaim: "roles", oidcGroupsPrefix: "y:" },
       { username: { claim: "sub", prefix: "x:" }, groups: { claim: "roles", prefix: "y:" } },
     ],
-  ])("%p", (flags, claimMappings) => {
+  ])("%p set the claim mappings", (flags, claimMappings) => {
     const { authentication, algorithms } = read({ ...oidc, ...flags });
     expect(authentication.jwt).toEqual([
       {
@@ -63,7 +63,7 @@ describe("the flags of OpenID Connect", () => {
     expect(algorithms).toEqual(["RS256"]);
   });
 
-  test("can demand claims and other signatures", () => {
+  test("can require claims and other signing algorithms", () => {
     const flags = { ...oidc, oidcRequiredClaim: ["hd=example.com"], oidcSigningAlgs: "ES256,RS512" };
     const { authentication, algorithms } = read(flags);
     expect(authentication.jwt?.[0]?.claimValidationRules).toEqual([{ claim: "hd", requiredValue: "example.com" }]);

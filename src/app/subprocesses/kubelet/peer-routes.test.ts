@@ -35,7 +35,7 @@ test("a node needs a pod CIDR, and an address that is neither loopback nor in th
   expect(nodes.flatMap((each) => memberOf(each, clusterCidrs)?.name ?? [])).toEqual(["a"]);
 });
 
-test("the record comes from an annotation", () => {
+test("a peer's network record is read from a Node annotation", () => {
   const annotations = { [podNetworkAnnotation]: JSON.stringify(record) };
   expect(memberOf(node("a", "10.0.0.1", annotations), clusterCidrs)!.record).toEqual(record);
   expect(memberOf(node("a", "10.0.0.1"), clusterCidrs)!.record).toBeUndefined();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { isReached, parseGoal } from "./wait.ts";
 
-describe("the goals of --for", () => {
+describe("--for conditions", () => {
   const ready = (status: string, more: object = {}) =>
     ({
       metadata: { generation: 2 },
@@ -29,7 +29,7 @@ describe("the goals of --for", () => {
     ["jsonpath=.status.phase=Running", ready("True"), true],
   ];
   for (const [text, object, reached] of cases) {
-    test(`${text}: ${reached}`, () => expect(isReached(parseGoal(text), object as never)).toBe(reached));
+    test(`${text} evaluates to ${reached}`, () => expect(isReached(parseGoal(text), object as never)).toBe(reached));
   }
   test("anything else is rejected", () => expect(() => parseGoal("luck")).toThrow("--for takes condition=NAME"));
 });

@@ -29,56 +29,56 @@ const request = (signer: string, usages: KeyUsage[], of: object = {}): Certifica
 const client = (of: object = {}) => request("kube-apiserver-client-kubelet", ["digital signature", "client auth"], of);
 const server = (of: object = {}) => request("kubelet-serving", ["digital signature", "server auth"], of);
 
-describe("a signer refuses", () => {
+describe("a signer", () => {
   test.each<[string, CertificateSigningRequest, RequestedCertificate, string | undefined]>([
-    ["nothing of a kubelet's client", client(), requested(), undefined],
+    ["accepts a kubelet client request", client(), requested(), undefined],
     [
-      "other organizations",
+      "rejects other organizations",
       client(),
       requested({ organizations: ["system:nodes", "system:masters"] }),
       "subject organization is not system:nodes",
     ],
     [
-      "other names",
+      "rejects other common names",
       client(),
       requested({ commonName: "jane" }),
       "subject common name does not begin with system:node:",
     ],
-    ["names beside the subject", client(), serving, "DNS subjectAltNames are not allowed"],
+    ["rejects subject alternative names in a client request", client(), serving, "DNS subjectAltNames are not allowed"],
     [
-      "usages of a server",
+      "rejects server usages in a client request",
       client({ usages: ["digital signature", "client auth", "server auth"] }),
       requested(),
       'usages may not contain "server auth"',
     ],
     [
-      "a client without its usage",
+      "rejects a client request without the client auth usage",
       client({ usages: ["digital signature"] }),
       requested(),
       'usages did not contain "client auth"',
     ],
-    ["nothing of a kubelet's server", server(), serving, undefined],
+    ["accepts a kubelet serving request", server(), serving, undefined],
     [
-      "a server of another node",
+      "rejects a serving request for another node",
       server({ username: "system:node:n2" }),
       serving,
       "subject common name does not match the requesting node",
     ],
-    ["a server without a name", server(), requested(), "DNS or IP subjectAltName is required"],
+    ["rejects a serving request without a name", server(), requested(), "DNS or IP subjectAltName is required"],
     [
-      "a server with a URI",
+      "rejects a serving request with a URI",
       server(),
       { ...serving, hasOtherNames: true },
       "Email and URI subjectAltNames are not allowed",
     ],
     [
-      "nothing of a plain client",
+      "accepts an ordinary client request",
       request("kube-apiserver-client", ["client auth"]),
       requested({ commonName: "jane", organizations: ["dev"] }),
       undefined,
     ],
     [
-      "a plain client that serves",
+      "rejects an ordinary client request with server usages",
       request("kube-apiserver-client", ["client auth", "server auth"]),
       requested(),
       'usages may not contain "server auth"',
@@ -144,7 +144,7 @@ test("another requester can obtain a node's certificate only while the node name
   expect(takeoverProblem(client(), requested(), { ...free, nodes: new Set(["n1"]) })).toBeUndefined();
 });
 
-describe("a request", () => {
+describe("a CSR", () => {
   const condition = (type: string) => ({ type, status: "True", lastUpdateTime: "2026-01-01T02:00:00Z" });
   const decided = (...types: string[]): CertificateSigningRequest => ({
     ...client(),

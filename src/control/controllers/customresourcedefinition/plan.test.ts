@@ -35,7 +35,7 @@ describe("names", () => {
     ["short name", names("bars", "Bar", { shortNames: ["b", "f"] }), "False ShortNamesConflict", names("bars", "Bar")],
     ["kind that is a list", names("bars", "FooList"), "False KindConflict", { plural: "bars", kind: "" }],
     ["list kind", names("bars", "Bar", { listKind: "Foo" }), "False ListKindConflict", { plural: "bars", kind: "Bar" }],
-  ])("%s", (_, wanted, expected, accepted) => {
+  ])("are checked for conflicts: %s", (_, wanted, expected, accepted) => {
     const isFree = expected.startsWith("True");
     expect(conditionsOf(definition(wanted), [foos])).toEqual({
       NamesAccepted: expected,
@@ -66,7 +66,7 @@ test.each([
   ["unapproved, we know", "False UnapprovedAnnotation"],
   ["yes", "False InvalidAnnotation"],
   [undefined, "False MissingAnnotation"],
-])("a protected group with the approval %j: %s", (approval, expected) => {
+])("a protected group with the approval %j gets the condition %s", (approval, expected) => {
   const made = definition(names("bars", "Bar"));
   made.spec.group = "things.k8s.io";
   if (approval) made.metadata.annotations = { "api-approved.kubernetes.io": approval };

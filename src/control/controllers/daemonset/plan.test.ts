@@ -128,7 +128,7 @@ test("a pod has an affinity for its node, and the tolerations of daemons", () =>
   expect(pod.spec!.tolerations).toHaveLength(6);
 });
 
-describe("a node matches", () => {
+describe("DaemonSet placement", () => {
   const taint = (effect: "NoSchedule" | "NoExecute", key = "own") => ({ taints: [{ key, effect }] });
   const yes = { shouldRun: true, mayStay: true };
   const no = { shouldRun: false, mayStay: false };
@@ -139,11 +139,11 @@ describe("a node matches", () => {
     ["plain", node("a"), daemonSet(), yes],
     ["not ready", node("a", taint("NoExecute", "node.kubernetes.io/not-ready")), daemonSet(), yes],
     ["cordoned", node("a", taint("NoSchedule", "node.kubernetes.io/unschedulable")), daemonSet(), yes],
-    ["kept for others", node("a", taint("NoSchedule")), daemonSet(), stay],
+    ["reserved for other pods", node("a", taint("NoSchedule")), daemonSet(), stay],
     ["cleared", node("a", taint("NoExecute")), daemonSet(), no],
     ["not selected", node("a"), selecting, no],
     ["selected", node("a", {}, { disk: "ssd" }), selecting, yes],
-  ])("%s", (_, on, set, expected) => expect(placementOn(on, set)).toEqual(expected));
+  ])("is decided for a node that is %s", (_, on, set, expected) => expect(placementOn(on, set)).toEqual(expected));
 });
 
 test("status counts nodes, by their oldest pod", () => {

@@ -360,7 +360,7 @@ describe("recreate", () => {
 });
 
 describe("conditions", () => {
-  test("progress, a missed deadline, and progress again", () => {
+  test("report progress, a missed deadline, and resumed progress", () => {
     const simulation = new Simulation(newDeployment({ progressDeadlineSeconds: 10 }));
     simulation.reconcile();
     expect(simulation.condition("Progressing")?.reason).toBe("NewReplicaSetCreated");

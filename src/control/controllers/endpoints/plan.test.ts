@@ -37,7 +37,7 @@ describe("planEndpoints", () => {
     });
   });
 
-  test("the order of the pods does not matter, and an object that is right is not written", () => {
+  test("the order of the pods does not matter, and an up-to-date object is not written", () => {
     const pods = [testPod("a", { ready: true, ip: "10.0.0.1" }), testPod("b", { ready: true, ip: "10.0.0.2" })];
     const present = endpointsOf(testService(), pods);
     expect(planEndpoints({ service: testService(), pods: [...pods].reverse(), present }).type).toBe("none");
@@ -61,7 +61,7 @@ describe("planEndpoints", () => {
     expect(endpointsOf(testService(), pods.slice(1, 5), truncated).metadata.annotations).toEqual({});
   });
 
-  test("no pods, no subsets", () => {
+  test("a Service without pods has no subsets", () => {
     expect(endpointsOf(testService(), []).subsets).toEqual([]);
   });
 });

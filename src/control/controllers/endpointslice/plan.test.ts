@@ -99,7 +99,7 @@ describe("planSlices", () => {
     [{ ready: true, deleting: true }, true, [true, true, true]],
   ];
   for (const [facts, publishNotReadyAddresses, [ready, serving, terminating]] of conditions) {
-    test(`conditions of ${JSON.stringify(facts)} ${publishNotReadyAddresses ? "published unready" : ""}`, () => {
+    test(`computes the endpoint conditions for ${JSON.stringify(facts)} ${publishNotReadyAddresses ? "published unready" : ""}`, () => {
       const slices = new Slices();
       slices.apply(testService({ publishNotReadyAddresses }), [testPod("p", { ip: "10.0.0.1", ...facts })]);
       expect(slices.endpoints[0]!.conditions).toEqual({ ready, serving, terminating });

@@ -23,7 +23,7 @@ test("the condition says whether the priority level exists, and since when", () 
   ]);
 });
 
-test("the transition time stays if only the level changes", () => {
+test("the transition time is unchanged if only the priority level changes", () => {
   const status = plannedStatus(schema, true, nowMs)!;
   const moved: FlowSchema = { ...schema, spec: { priorityLevelConfiguration: { name: "m" } }, status };
   expect(plannedStatus(moved, true, nowMs + 1000)!.conditions![0]!.lastTransitionTime).toBe("2026-01-01T00:00:00Z");

@@ -29,7 +29,7 @@ function decide(of: GraphNode, states: Record<string, OwnerState> = {}, dependen
 describe("planCollection", () => {
   const table: readonly (readonly [why: string, ReturnType<typeof decide>, object])[] = [
     ["no owners", decide(node("a")), { type: "keep" }],
-    ["its owner is there", decide(node("a", ["o"]), { o: "present" }), { type: "keep" }],
+    ["its owner exists", decide(node("a", ["o"]), { o: "present" }), { type: "keep" }],
     ["one owner is unknown", decide(node("a", ["o", "p"]), { o: "unknown", p: "absent" }), { type: "keep" }],
     [
       "its only owner is gone",
@@ -71,14 +71,14 @@ describe("planCollection", () => {
       decide(node("a", [], foreground), {}, [node("b", ["o", "a!"])]),
       { type: "wakeDependents", dependents: [node("b", ["o", "a!"])] },
     ],
-    ["being deleted anyhow", decide(node("a", ["o"], { deletionTimestamp: at })), { type: "keep" }],
+    ["it is already being deleted", decide(node("a", ["o"], { deletionTimestamp: at })), { type: "keep" }],
     [
       "orphaning, with dependents",
       decide(node("a", [], { deletionTimestamp: at, finalizers: ["orphan"] }), {}, [node("b", ["a"])]),
       { type: "orphanDependents", dependents: [node("b", ["a"])] },
     ],
     [
-      "orphaning, without",
+      "orphaning, without dependents",
       decide(node("a", [], { deletionTimestamp: at, finalizers: ["orphan"] })),
       { type: "removeFinalizer", finalizer: "orphan" },
     ],
@@ -93,7 +93,8 @@ describe("planCollection", () => {
       { type: "wakeDependents", dependents: [node("b", ["a!"])] },
     ],
   ];
-  for (const [why, plan, expected] of table) test(why, () => expect(plan).toEqual(expected as never));
+  for (const [why, plan, expected] of table)
+    test(`decides what to do with an object: ${why}`, () => expect(plan).toEqual(expected as never));
 
   test("an object is kept while one owner exists, and its reference to the deleted owner is removed", () => {
     for (const state of ["absent", "waiting"] as const) {

@@ -30,7 +30,7 @@ async function read(spec: Omit<MetricSpec, "type">, answer: object | undefined) 
   return { reading: await reading, asked };
 }
 
-test("one container of each pod", async () => {
+test("a container metric reads one container of each pod", async () => {
   const containers = [
     { name: "app", usage: { cpu: "250000000n" } },
     { name: "proxy", usage: { cpu: "1" } },
@@ -42,7 +42,7 @@ test("one container of each pod", async () => {
   });
 });
 
-test("custom metrics of pods, of an object and of the own namespace", async () => {
+test("reads custom metrics for pods, for an object and for the autoscaler's namespace", async () => {
   const answer = { items: [{ describedObject: { name: "p" }, value: "1500m" }] };
   expect(await read({ pods: { metric, target } }, answer)).toEqual({
     reading: { type: "pods", byName: new Map([["p", { milli: 1500, sinceMs: 0 }]]) },
@@ -57,7 +57,7 @@ test("custom metrics of pods, of an object and of the own namespace", async () =
   expect((await about("Namespace")).asked).toEqual([`${custom}/metrics/depth`]);
 });
 
-test("external values are added", async () => {
+test("external metric values are summed", async () => {
   expect(await read({ external: { metric, target } }, { items: [{ value: "2" }, { value: "3k" }] })).toEqual({
     reading: { type: "total", milli: 3_002_000 },
     asked: ["/apis/external.metrics.k8s.io/v1beta1/namespaces/shop/depth?labelSelector=queue=mail"],

@@ -56,17 +56,17 @@ function plan(uses: readonly Use[], spec: Partial<HorizontalPodAutoscalerSpec> =
 }
 
 test.each<readonly [string, readonly Use[], number]>([
-  ["twice the target doubles", [100, 100], 4],
-  ["a fifth of it", [10, 10, 10, 10, 10], 1],
-  ["within a tenth nothing changes", [54, 54], 2],
+  ["twice the target doubles the replicas", [100, 100], 4],
+  ["a fifth of the target scales down", [10, 10, 10, 10, 10], 1],
+  ["usage within the 10 percent tolerance changes nothing", [54, 54], 2],
   ["a missing pod counts as idle before a scale-up", [120, "missing"], 3],
-  ["…and can prevent it", [80, "missing"], 2],
+  ["a missing pod can prevent a scale-up", [80, "missing"], 2],
   ["a missing pod counts as busy before a scale-down", [10, 10, 10, "missing"], 3],
-  ["pending pods are the answer to the load already", [100, 100, "pending", "pending"], 4],
+  ["pending pods count as capacity that is already being added", [100, 100, "pending", "pending"], 4],
   ["CPU that a pod uses for its start does not count", [50, "starting"], 2],
 ])("CPU: %s", (_, uses, replicas) => expect(plan(uses).recommended).toBe(replicas));
 
-test("the status has the values and the reasons", () => {
+test("the autoscaler's status reports the metric values and the reasons", () => {
   expect(plan([100, 100], { maxReplicas: 3 })).toMatchObject({
     replicas: 3,
     reason: "cpu resource utilization (percentage of request) above target",
@@ -81,7 +81,7 @@ test("the tolerance can be set for each direction", () => {
   expect(plan([54, 54], { behavior: { scaleUp: { tolerance: "0.05" } } }).replicas).toBe(3);
 });
 
-test("a container without a request is named", () => {
+test("a container without a request is reported by name", () => {
   const memory: MetricSpec = { type: "Resource", resource: { ...cpu.resource!, name: "memory" } };
   expect(plan([1], { metrics: [memory] }).warnings).toEqual([
     {
@@ -91,7 +91,7 @@ test("a container without a request is named", () => {
   ]);
 });
 
-test("the highest metric wins, and can only scale up while another metric fails", () => {
+test("the metric that recommends the most replicas wins, and can only scale up while another metric fails", () => {
   const both = (uses: readonly Use[], other: Reading) =>
     plan(uses, { metrics: [cpu, queue] }, [usage(uses), other]).replicas;
   expect(both([50, 50], { type: "total", milli: 45_000 })).toBe(5);
@@ -108,7 +108,7 @@ test("missing pod metrics are not an error at zero replicas", () => {
   ]);
 });
 
-test("zero replicas are a pause, unless the autoscaler has set them", () => {
+test("zero replicas disable autoscaling, unless the autoscaler itself scaled to zero", () => {
   const conditions = [{ type: "ScaledToZero", status: "True" }];
   const own = (minReplicas: number) => ({
     metadata: {},
@@ -143,11 +143,11 @@ describe("over time", () => {
     });
   }
 
-  test("by default, four pods more or twice as many in 15 seconds", () => {
+  test("by default, scale-up adds four pods or doubles the replicas every 15 seconds", () => {
     expect(follow(1, [50, 50, 50, 50, 50])).toEqual([5, 10, 20, 40, 50]);
   });
 
-  test("by default, fewer pods after five minutes", () => {
+  test("by default, scale-down waits five minutes", () => {
     expect(follow(10, Array<number>(21).fill(2)).slice(-2)).toEqual([10, 2]);
   });
 

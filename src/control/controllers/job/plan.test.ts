@@ -97,7 +97,7 @@ class Play {
   }
 }
 
-test("one pod, one success", () => {
+test("a single-pod Job completes when its pod succeeds", () => {
   const play = new Play().settle();
   expect(play.active).toEqual(["p0"]);
   play.end("Succeeded");
@@ -107,14 +107,14 @@ test("one pod, one success", () => {
   expect(play.events).toEqual(["Completed"]);
 });
 
-test("parallel pods, but never more than are still needed", () => {
+test("runs pods in parallel, but never more than are still needed", () => {
   const play = new Play({ parallelism: 3, completions: 4 }).settle();
   expect(play.active).toHaveLength(3);
   expect(play.end("Succeeded").active).toHaveLength(1);
   expect(play.end("Succeeded").job.status).toMatchObject({ succeeded: 4 });
 });
 
-test("failed pods are replaced after growing delays, up to the backoff limit", () => {
+test("failed pods are replaced with increasing backoff, up to the backoff limit", () => {
   const play = new Play({ backoffLimit: 2 }).settle().end("Failed");
   expect(play.active).toEqual([]);
   expect(planJob(play)).toMatchObject({ requeueAfterMs: 10 * second });
@@ -125,7 +125,7 @@ test("failed pods are replaced after growing delays, up to the backoff limit", (
   expect(play.job.status?.failed).toBe(3);
 });
 
-test("a delay ends when the clock was set back since", () => {
+test("a backoff ends if the clock was set back", () => {
   expect(new Play({ backoffLimit: 2 }).settle().end("Failed").later(-3_600).active).toEqual(["p1"]);
 });
 
@@ -145,7 +145,7 @@ test("a Job does not finish while one of its pods is terminating", () => {
   expect(typesWith(pods)).toEqual(["SuccessCriteriaMet", "Complete"]);
 });
 
-test("every pod is counted once, also if steps are repeated or delayed", () => {
+test("every pod is counted once, even if steps are repeated or delayed", () => {
   const play = new Play({ parallelism: 5, completions: 10, backoffLimit: 100 });
   for (let round = 0; play.is === "" && round < 100; round++) {
     play.step();
@@ -175,7 +175,7 @@ test("a suspended Job deletes its pods without counting them", () => {
   expect(play.job.status?.failed).toBeUndefined();
 });
 
-describe("by index", () => {
+describe("an indexed Job", () => {
   const indexed = { completionMode: "Indexed", parallelism: 2, completions: 4 } as const;
 
   test("each index runs once, the lowest first", () => {
@@ -233,7 +233,7 @@ describe("by index", () => {
     expect(play.later(10).active).toEqual(["0"]);
   });
 
-  test("a pod knows its index", () => {
+  test("a pod is given its completion index", () => {
     const pod = newJobPod(new Play(indexed).job, { index: 3, failures: 0 });
     expect(pod.spec!.hostname).toBe("j-3");
     expect(pod.metadata.generateName).toBe("j-3-");
@@ -263,12 +263,12 @@ describe("a failure policy", () => {
   });
 });
 
-test("indexes as text", () => {
+test("formats index sets as text", () => {
   expect(formatIndexes([7, 1, 3, 4, 5, 9, 10])).toBe("1,3-5,7,9,10");
   expect([...readIndexes("1,3-5,7,9,10", 10)]).toEqual([1, 3, 4, 5, 7, 9]);
 });
 
-test("the delay outlasts a pod that was deleted", () => {
+test("the backoff persists after the failed pod is deleted", () => {
   const play = new Play().settle();
   play.pods[0]!.metadata.deletionTimestamp = formatTime(play.nowMs);
   expect(play.later(9).pods).toEqual([]);

@@ -50,7 +50,7 @@ function balance(
 
 const addresses = (...of: Parameters<typeof balance>) => balance(...of)[0]!.ingress.map(({ ip }) => ip);
 
-describe("addresses", () => {
+describe("load balancer addresses", () => {
   test("are of the IP families of the Service, in their order", () => {
     const dual = balancer("a", [80], { clusterIPs: ["fd00:43::5", "10.43.0.5"], loadBalancerIP: "2001:DB8::0101" });
     const nodes = [node("n1", "10.0.0.1"), node("n2", "2001:db8::2")];
@@ -86,17 +86,17 @@ describe("addresses", () => {
     expect(plan("192.168.1.200", { externalTrafficPolicy: "Local" }).problem).toContain("no node in the network");
   });
 
-  test("external ones first, and each node once", () => {
+  test("prefer external IPs, and list each node once", () => {
     expect(addresses([balancer("a", [80])])).toEqual(["203.0.113.2", "10.0.0.1", "10.0.0.3"]);
   });
 
-  test("only of nodes that are ready and not excluded", () => {
+  test("come only from nodes that are ready and not excluded", () => {
     const labels = { "node.kubernetes.io/exclude-from-external-load-balancers": "" };
     const nodes = [node("a", "10.0.0.1", { isReady: false }), node("b", "10.0.0.2", { labels }), node("c", "10.0.0.3")];
     expect(addresses([balancer("a", [80])], nodes)).toEqual(["10.0.0.3"]);
   });
 
-  test("with policy Local only of nodes with endpoints, if there are any", () => {
+  test("with policy Local come only from nodes with endpoints, if there are any", () => {
     const local = balancer("a", [80], { externalTrafficPolicy: "Local" });
     expect(addresses([local], threeNodes, ["n1"])).toEqual(["10.0.0.1"]);
     expect(addresses([local], threeNodes, ["n9"])).toHaveLength(3);
@@ -156,7 +156,7 @@ test("Services younger than the first pool use it, and older ones if they have n
 describe("status", () => {
   const reasons = (change: ReturnType<typeof planStatus>) => change?.events.map(({ reason }) => reason);
 
-  test("lifecycle: pending, served, served by other nodes, released", () => {
+  test("follows a Service from pending to served, moved to other nodes, and released", () => {
     const service = balancer("bb", [80]);
     const blocker = balancer("a", [80]);
     const pending = planStatus(service, balance([service, blocker])[0]!, startMs)!;
@@ -221,7 +221,7 @@ describe("a shared address", () => {
     ["other pods", tcp(), keyed(udp({ selector: { app: "other" } })), ["n1", "n2"]],
     ["no address of its own choice", tcp(), keyed(udp({ loadBalancerIP: "" })), ["n1", "n2"]],
     ["the policy Local and the same pods", tcp(), keyed(udp(local)), ["n3"]],
-  ])("goes to a Service with %s, and has one announcer", (_name, first, second, announcers) => {
+  ])("is assigned to a Service with %s, and has one announcer", (_name, first, second, announcers) => {
     const shared = { ingress: [{ ip: "192.0.2.5", ipMode: "VIP" }], announcers };
     expect(plan(first, second)).toEqual([shared, shared]);
   });
@@ -257,7 +257,7 @@ describe.each(["lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips", "metallb.io/load
     expect(addresses([service], threeNodes, [], { pools })).toEqual(["192.0.2.7"]);
   });
 
-  test("is a problem without a pool", () => {
+  test("is reported as a problem without a pool", () => {
     expect(balance([service])[0]!.problem).toBe(
       "it asks for the address 192.0.2.7; create an AddressPool that contains it",
     );

@@ -48,12 +48,12 @@ function grant(...lines: readonly string[]): string[] {
 }
 
 test.each([
-  ["free addresses by age, without those of machines", ["b 2", "a 1"], ["b 192.0.2.3", "a 192.0.2.1"]],
+  ["free non-node addresses are assigned by Service age", ["b 2", "a 1"], ["b 192.0.2.3", "a 192.0.2.1"]],
   ["an address is kept", ["a 1", "b 2 (192.0.2.1)"], ["a 192.0.2.3", "b 192.0.2.1"]],
-  ["unless another one is requested", ["a 1 =192.0.2.4 (192.0.2.1)", "b 2"], ["a 192.0.2.4", "b 192.0.2.1"]],
-  ["or it left the pools", ["a 1 (192.0.2.9)"], ["a 192.0.2.1"]],
+  ["a new request replaces the address", ["a 1 =192.0.2.4 (192.0.2.1)", "b 2"], ["a 192.0.2.4", "b 192.0.2.1"]],
+  ["an address changes if it is no longer in a pool", ["a 1 (192.0.2.9)"], ["a 192.0.2.1"]],
   [
-    "a requested address that is taken, or not there",
+    "a requested address is not assigned if it is taken or outside the pools",
     ["a 1 (192.0.2.1)", "b 2 =192.0.2.1", "c 3 =192.0.2.9"],
     [
       "a 192.0.2.1",
@@ -62,7 +62,7 @@ test.each([
     ],
   ],
   [
-    "too many Services",
+    "surplus Services get no address",
     ["a 1", "b 2", "c 3", "d 4"],
     ["a 192.0.2.1", "b 192.0.2.3", "c 192.0.2.4", "d: all address pools are exhausted"],
   ],
@@ -72,18 +72,18 @@ test.each([
 
 test.each([
   [
-    "the addresses are spread, each with a deputy",
+    "addresses are spread over the nodes, each with a standby",
     [
       ["", "n1 n2 n3"],
       ["", "n1 n2 n3"],
     ],
     ["n1,n2", "n2,n3"],
   ],
-  ["both stay", [["n3,n2", "n1 n2 n3"]], ["n3,n2"]],
-  ["the deputy follows", [["n3,n2", "n1 n2"]], ["n2,n1"]],
-  ["a new deputy", [["n3,n2", "n1 n3"]], ["n3,n1"]],
+  ["the announcer and the standby are kept", [["n3,n2", "n1 n2 n3"]], ["n3,n2"]],
+  ["the standby takes over from the announcer", [["n3,n2", "n1 n2"]], ["n2,n1"]],
+  ["a lost standby is replaced", [["n3,n2", "n1 n3"]], ["n3,n1"]],
   ["without candidates nothing changes", [["n3,n2", ""]], ["n3,n2"]],
-  ["one node has no deputy", [["", "n1"]], ["n1"]],
+  ["a single node has no standby", [["", "n1"]], ["n1"]],
 ] as const)("%s", (_name, claims, expected) => {
   const words = (text: string, by: string) => text.split(by).filter((word) => word !== "");
   const chosen = chooseAnnouncers(

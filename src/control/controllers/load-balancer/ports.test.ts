@@ -18,22 +18,26 @@ function grant(...lines: readonly string[]): string[] {
 }
 
 test.each([
-  ["ports that only one wants", ["a 1: 80 443", "b 2: 81"], ["a, 80, 443", "b, 81"]],
-  ["the older one has it", ["b 2: 80", "a 1: 80"], ["b, 80 belongs to a", "a, 80"]],
-  ["of the same age, the first name", ["b 1: 80", "a 1: 80"], ["b, 80 belongs to a", "a, 80"]],
-  ["a younger one keeps what it has", ["a 1: 80", "b 2: 80 (80)"], ["a, 80 belongs to b", "b, 80"]],
-  ["all or none at first", ["a 1: 80 443", "b 2: 443 (443)", "c 3: 80"], ["a, 443 belongs to b", "b, 443", "c, 80"]],
+  ["uncontested ports are granted", ["a 1: 80 443", "b 2: 81"], ["a, 80, 443", "b, 81"]],
+  ["the older Service wins a conflict", ["b 2: 80", "a 1: 80"], ["b, 80 belongs to a", "a, 80"]],
+  ["the first name wins between Services of the same age", ["b 1: 80", "a 1: 80"], ["b, 80 belongs to a", "a, 80"]],
+  ["a newer Service keeps the ports that it holds", ["a 1: 80", "b 2: 80 (80)"], ["a, 80 belongs to b", "b, 80"]],
   [
-    "a further port is refused alone",
+    "a new Service gets all of its ports or none",
+    ["a 1: 80 443", "b 2: 443 (443)", "c 3: 80"],
+    ["a, 443 belongs to b", "b, 443", "c, 80"],
+  ],
+  [
+    "a conflict on an added port rejects only that port",
     ["a 1: 80 443 81 (80)", "b 2: 443 (443)"],
     ["a, 80, 81, 443 belongs to b", "b, 443"],
   ],
   [
-    "ports of the cluster",
+    "the cluster's own ports are reserved",
     ["a 1: 6443 80", "b 2: 80 6443 (6443)"],
     ["a, 6443 belongs to the cluster", "b, 6443 belongs to the cluster"],
   ],
-  ["two that hold the same port", ["b 2: 80 (80)", "a 1: 80 (80)"], ["b, 80 belongs to a", "a, 80"]],
-])("%s", (_name, claims, expected) => {
+  ["the older of two holders keeps the port", ["b 2: 80 (80)", "a 1: 80 (80)"], ["b, 80 belongs to a", "a, 80"]],
+])("port assignment: %s", (_name, claims, expected) => {
   expect(grant(...claims)).toEqual(expected);
 });

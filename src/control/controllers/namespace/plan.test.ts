@@ -26,7 +26,7 @@ describe("planNamespace", () => {
     ]);
   });
 
-  test("each obstacle has its own condition, and other conditions are kept", () => {
+  test("each reason that blocks deletion has its own condition, and other conditions are kept", () => {
     const { conditions } = plan({
       namespace: { metadata: {}, status: { conditions: [{ type: "Other", status: "True" }] } },
       remainders: [{ resource: "pods.", count: 1, finalizers: new Map([["a/x", 1]]) }],

@@ -14,7 +14,7 @@ const leaseAt = (renewTime: string, name = "n"): Lease => ({
   spec: { renewTime, leaseDurationSeconds: 4 },
 });
 
-test("silence is the time since the Lease last changed, and can be confirmed with the API server", async () => {
+test("the heartbeat age is the time since the Lease last changed, and can be confirmed with the API server", async () => {
   const world = createFakeWorld();
   const leases = testInformer<Lease>();
   let onServer: Lease | undefined;

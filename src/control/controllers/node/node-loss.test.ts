@@ -76,7 +76,7 @@ describe("an unresponsive node", () => {
       [33],
     ],
     [
-      "that loses a single answer is kept",
+      "that misses a single probe is kept",
       { silent: [10, 40], answerAt: (second) => (second % 4 === 0 ? "accepted" : "none") },
       [],
     ],

@@ -55,7 +55,7 @@ describe("plannedTaints", () => {
       ["unreachable:NoSchedule", "unreachable:NoExecute"],
     ],
     [
-      "unreachable, but not given up",
+      "unreachable, but not declared lost",
       nodeWith([condition("Ready", "Unknown")]),
       { ...rules, isDeclaredLost: false },
       ["unreachable:NoSchedule"],
@@ -80,7 +80,8 @@ describe("plannedTaints", () => {
     ],
   ];
   for (const [why, node, given, expected] of table)
-    test(why, () => expect(shown(plannedTaints(node, given))).toEqual([...expected]));
+    test(`computes the taints of a node that is ${why}`, () =>
+      expect(shown(plannedTaints(node, given))).toEqual([...expected]));
 
   test("a taint that stays keeps its time, unless the clock was set back", () => {
     const node = nodeWith([condition("Ready", "Unknown")]);
@@ -124,7 +125,7 @@ describe("a fenced pod on an unresponsive node", () => {
   const goesInMs = (pod: typeof fenced, silentForMs: number, nowMs = startMs + 60_000) =>
     fencedPodGoesInMs({ pod, taints: [taint], silentForMs, nowMs });
 
-  test("is replaced when the fence has passed on the slowest clock, and not before its eviction", () => {
+  test("is replaced when the fence has expired on the slowest clock, and not before its eviction", () => {
     expect(goesInMs(fenced, 4_000)).toBe(8_100);
     expect(goesInMs(fenced, 12_099)).toBe(1);
     expect(goesInMs(fenced, 12_100)).toBe(0);
@@ -165,14 +166,14 @@ test("a pod that its unresponsive node has not started is replaced if a controll
   expect(goesInMs({ ...owned, status: { startTime: formatTime(startMs) } })).toBeUndefined();
 });
 
-describe("ranges for nodes", () => {
+describe("pod CIDRs", () => {
   const taken = (...ranges: string[]) => {
     const pool = new CidrPool(cidrOf("10.42.0.0/22"), 24);
     for (const [index, range] of ranges.entries()) pool.hold(`node-${index}`, [range]);
     return pool.take("new");
   };
 
-  test("are the lowest that are free", () => {
+  test("are allocated lowest first", () => {
     expect(taken()).toBe("10.42.0.0/24");
     expect(taken("10.42.0.0/24", "10.42.2.0/24")).toBe("10.42.1.0/24");
     expect(taken("10.42.0.0/23", "10.42.2.0/25", "10.42.3.7/32")).toBeUndefined();

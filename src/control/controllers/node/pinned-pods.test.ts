@@ -42,7 +42,7 @@ test.each<readonly [string, Partial<PodSpec>]>([
   ["a node selector with the host name", { nodeSelector: { [hostname]: "host-1" } }],
   ["an affinity to the host name", requiring(anyOf(among(hostname, "host-1")))],
   ["an affinity to the name", requiring({ nodeSelectorTerms: [{ matchFields: [among("metadata.name", "n1")] }] })],
-])("a pod with %s stays", (_, spec) => {
+])("a pod with %s is pinned to its node", (_, spec) => {
   expect(secondsOf(spec)).toEqual(["for ever"]);
 });
 
@@ -53,7 +53,7 @@ test.each<readonly [string, Partial<PodSpec>]>([
   ["another node selector", { nodeSelector: { disk: "ssd" } }],
   ["two host names", requiring(anyOf(among(hostname, "host-1", "host-2")))],
   ["a second term", requiring(anyOf(among(hostname, "host-1"), among("disk", "ssd")))],
-])("a pod with %s moves", (_, spec) => {
+])("a pod with %s can move to another node", (_, spec) => {
   expect(secondsOf(spec)).toEqual([5]);
 });
 
@@ -67,7 +67,7 @@ test("only the tolerations that admission has added are extended", () => {
   ]);
 });
 
-test("a fence and the taint out-of-service keep their effect", () => {
+test("a fence and the out-of-service taint still apply to a pinned pod", () => {
   expect(secondsOf(claiming("local"), { "kubun.dev/fence-after": "10s" })).toEqual([5]);
   const taints = [{ key: "node.kubernetes.io/out-of-service", effect: "NoSchedule" as const }];
   expect(secondsOf(claiming("local"), {}, { ...node, spec: { taints } })).toEqual([5]);

@@ -14,12 +14,12 @@ function volume(name: string, storage: string, spec: Partial<PersistentVolumeSpe
 
 const found = (...volumes: PersistentVolume[]) => findVolume(claim, volumes)?.metadata.name;
 
-test("the smallest volume that is large enough", () => {
+test("selects the smallest volume that is large enough", () => {
   expect(found(volume("a", "10Gi"), volume("b", "2Gi"), volume("c", "1Gi"), volume("d", "3Gi"))).toBe("b");
   expect(found(volume("a", "1Gi"))).toBeUndefined();
 });
 
-test("no volume of another class, mode or claim", () => {
+test("skips volumes with another class, mode or PVC", () => {
   expect(found(volume("a", "2Gi", { storageClassName: "fast" }))).toBeUndefined();
   expect(found(volume("a", "2Gi", { accessModes: ["ReadOnlyMany"] }))).toBeUndefined();
   expect(found(volume("a", "2Gi", { volumeMode: "Block" }))).toBeUndefined();
@@ -27,7 +27,7 @@ test("no volume of another class, mode or claim", () => {
   expect(found(volume("a", "2Gi", { claimRef: { namespace: "default", name: "data", uid: "past" } }))).toBeUndefined();
 });
 
-test("a volume that is reserved for the claim has precedence", () => {
+test("a volume that is reserved for the PVC has precedence", () => {
   const kept = volume("kept", "3Gi", { claimRef: { namespace: "default", name: "data" } });
   expect(found(volume("a", "2Gi"), kept)).toBe("kept");
 });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { isOutOfService, planPodGc } from "./plan.ts";
 
-test("a node is out of service when it is tainted so, and is not ready", () => {
+test("a node is out of service when it has the out-of-service taint and is not ready", () => {
   const node = (status: "True" | "False" | "Unknown", key: string) => ({
     metadata: { name: "n" },
     spec: { taints: [{ key, effect: "NoExecute" as const }] },
@@ -17,7 +17,7 @@ test("a node is out of service when it is tainted so, and is not ready", () => {
   expect(isOutOfService(undefined)).toBe(false);
 });
 
-test("pods of missing nodes after a while, deleted pods without a node, and the oldest finished pods", () => {
+test("collects pods of missing nodes after a while, deleted pods without a node, and the oldest finished pods", () => {
   const pods = [
     testPod("fine", { nodeName: "here" }),
     testPod("orphan", { nodeName: "lost" }),

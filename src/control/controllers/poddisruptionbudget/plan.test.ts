@@ -22,7 +22,7 @@ test.each([
   [{ maxUnavailable: "30%" }, 5, 0, 2],
   [{ maxUnavailable: "100%" }, 5, 0, 5],
   [{ minAvailable: 0 }, 0, 0, 0],
-])("%j with %d ready and %d unready pods allows %d", (spec, ready, sick, expected) => {
+])("%j with %d ready and %d unready pods allows %d disruptions", (spec, ready, sick, expected) => {
   const { status } = planBudget({
     budget: budget(spec),
     pods: pods(ready, sick),

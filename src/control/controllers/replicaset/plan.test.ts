@@ -105,7 +105,7 @@ describe("rankForDeletion", () => {
     ["not ready", { ready: false }, { ready: true }],
     ["cheaper", { annotations: { "controller.kubernetes.io/pod-deletion-cost": "-5" } }, {}],
     [
-      "a cost that is no number is none",
+      "a non-numeric deletion cost is ignored",
       { annotations: { "controller.kubernetes.io/pod-deletion-cost": "-1" } },
       { annotations: { "controller.kubernetes.io/pod-deletion-cost": "+7" } },
     ],
@@ -113,12 +113,12 @@ describe("rankForDeletion", () => {
     ["restarted more often", { restarts: 5 }, { restarts: 1 }],
     ["younger", { createdMs: startMs + 3_500_000 }, {}],
     [
-      "not ready goes before cheap",
+      "an unready pod before a pod with a low deletion cost",
       { ready: false },
       { ready: true, annotations: { "controller.kubernetes.io/pod-deletion-cost": "-9" } },
     ],
   ];
-  for (const [why, goes, stays] of table) test(`${why} goes first`, () => expect(first(goes, stays)).toBe("a"));
+  for (const [why, goes, stays] of table) test(`deletes first: ${why}`, () => expect(first(goes, stays)).toBe("a"));
 
   test("of equal pods, the pod on the node with more pods is first", () => {
     const related = [
@@ -156,7 +156,7 @@ describe("planStatus", () => {
     return planStatus(factsOf({ ...of, spec: { ...of.spec!, minReadySeconds } }, owned, nowMs), undefined);
   };
 
-  test("counts", () => {
+  test("counts replicas by state", () => {
     const full = { app: "a", extra: "x" };
     const owned = [
       testPod("ready", { ready: true, labels: full }),

@@ -32,7 +32,7 @@ const step = fc.record({
   }),
 });
 
-test("the counts always equal a count of all pods", () => {
+test("the incremental pod counts always equal a count of all pods", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const pods = testInformer<Pod>();

@@ -47,19 +47,20 @@ const owned = { ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "a", ui
 const deleted = { deletionTimestamp: "2026-01-01T00:00:00Z" };
 
 const table: readonly (readonly [string, ResourceClaim, readonly string[], ReturnType<typeof planClaim>])[] = [
-  ["all users are there", claim(["a", "b"]), [], { isReleased: false, isUnneeded: false }],
+  ["all of its consumers exist", claim(["a", "b"]), [], { isReleased: false, isUnneeded: false }],
   [
-    "one of two has gone",
+    "one of two consumers is gone",
     claim(["a", "b"]),
     ["a"],
     { status: { allocation, reservedFor: [user("b")], devices: undefined }, isReleased: false, isUnneeded: false },
   ],
-  ["the last has gone", claim(["a"]), ["a"], { status: {}, isReleased: true, isUnneeded: false }],
+  ["the last consumer is gone", claim(["a"]), ["a"], { status: {}, isReleased: true, isUnneeded: false }],
   ["the pod it was made for is done", claim(["a"], owned), ["a"], { status: {}, isReleased: true, isUnneeded: true }],
   ["no pod has used it yet", claim([]), [], { isReleased: false, isUnneeded: false }],
-  ["deleted and unused", claim([], deleted), [], { status: {}, isReleased: true, isUnneeded: false }],
-  ["deleted and in use", claim(["a"], deleted), [], { isReleased: false, isUnneeded: false }],
+  ["it is deleted and unused", claim([], deleted), [], { status: {}, isReleased: true, isUnneeded: false }],
+  ["it is deleted and in use", claim(["a"], deleted), [], { isReleased: false, isUnneeded: false }],
 ];
 for (const [why, of, done, expected] of table) {
-  test(`a claim when ${why}`, () => expect(planClaim(of, ({ uid }) => done.includes(uid))).toEqual(expected));
+  test(`plans a ResourceClaim's cleanup when ${why}`, () =>
+    expect(planClaim(of, ({ uid }) => done.includes(uid))).toEqual(expected));
 }

@@ -20,7 +20,7 @@ const pod = (cpu?: string, phase = "Running"): CountedObject => ({
 });
 const widget: CountedObject = { group: "example.com", plural: "widgets", object: { metadata: {} } };
 
-test("the kinds that have to be counted", () => {
+test("derives the kinds to count from a quota's hard limits", () => {
   const hard = { "limits.cpu": "1", "services.nodeports": "1", "count/widgets.example.com": "1", "count/secrets": "1" };
   expect(kindsOf(quota(hard))).toEqual([
     { group: "", plural: "pods" },
@@ -46,7 +46,7 @@ describe("the status", () => {
     });
   });
 
-  test("that is right already is not written", () => {
+  test("is not written if it is up to date", () => {
     const used = { pods: "1", cpu: "500m", "count/widgets.example.com": "0", secrets: "0" };
     expect(plannedStatus(quota(hard, { hard, used }), [pod("500m")], 0)).toBeUndefined();
     expect(plannedStatus(quota(hard, { hard: { pods: "4" }, used }), [pod("500m")], 0)?.hard).toEqual(hard);

@@ -10,12 +10,12 @@ const range = (name: string, cidr: string, isDeleted = false): ServiceCIDR => ({
 });
 
 test.each([
-  ["not deleted", range("a", "10.0.0.0/24"), [], ["10.0.0.5"], "ready"],
+  ["it is not being deleted", range("a", "10.0.0.0/24"), [], ["10.0.0.5"], "ready"],
   ["an address is in use", range("a", "10.0.0.0/24", true), [], ["10.0.0.5"], "in use"],
-  ["the address is of another range", range("a", "10.0.0.0/24", true), [], ["10.0.1.5"], "unused"],
+  ["the address belongs to another range", range("a", "10.0.0.0/24", true), [], ["10.0.1.5"], "unused"],
   ["a larger range takes over", range("a", "10.0.0.0/24", true), [range("b", "10.0.0.0/16")], ["10.0.0.5"], "unused"],
-  ["which is deleted, too", range("a", "10.0.0.0/24", true), [range("b", "10.0.0.0/16", true)], ["10.0.0.5"], "in use"],
-] as const)("%s", (_name, own, others, names, type) => {
+  ["both are deleted", range("a", "10.0.0.0/24", true), [range("b", "10.0.0.0/16", true)], ["10.0.0.5"], "in use"],
+] as const)("computes a ServiceCIDR's state when %s", (_name, own, others, names, type) => {
   const addresses = names.map((name) => ({ metadata: { name } }));
   const state = stateOf({ range: own, others: [own, ...others], addresses, nowMs: startMs + 4_000 });
   expect(state.type).toBe(type);

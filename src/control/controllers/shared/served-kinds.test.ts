@@ -23,7 +23,7 @@ const kindsAfter = (...rounds: { served: readonly DiscoveredResource[]; stale?: 
 const v1 = kind("a", "v1");
 const v2 = kind("a", "v2");
 
-test("each kind is there once, in its preferred version", () => {
+test("each kind is listed once, in its preferred version", () => {
   expect(kindsAfter({ served: [v2, v1, kind("b", "v1"), kind("a", "v1", "others")] })).toEqual([
     "things.v2.a",
     "things.v1.b",

@@ -70,7 +70,7 @@ const parallel = { podManagementPolicy: "Parallel" } as const;
 const partition = (count: number) =>
   ({ updateStrategy: { type: "RollingUpdate", rollingUpdate: { partition: count } } }) as const;
 
-describe("in order", () => {
+describe("with OrderedReady", () => {
   test.each([
     ["---", "+0"],
     ["N--", ""],
@@ -88,7 +88,7 @@ describe("in order", () => {
     ["nnnnN", "-4"],
     ["nnnNn", "-4"],
     ["nnnNN", ""],
-  ])("%s → %s", (pods, expected) => expect(next(pods)).toBe(expected));
+  ])("plans the next step: %s → %s", (pods, expected) => expect(next(pods)).toBe(expected));
 
   test.each([
     ["ooo", "-2"],
@@ -99,7 +99,7 @@ describe("in order", () => {
   ])("a rollout starts with the highest ordinal: %s → %s", (pods, expected) => expect(next(pods)).toBe(expected));
 });
 
-describe("in parallel", () => {
+describe("with Parallel", () => {
   test.each([
     ["---", "+0 +1 +2"],
     ["N-x", "+1"],
@@ -111,7 +111,7 @@ describe("in parallel", () => {
     ["oOn", "-1"],
     ["Ooo", "-0"],
     ["OOO", "-2 -1 -0"],
-  ])("%s → %s", (pods, expected) => expect(next(pods, parallel)).toBe(expected));
+  ])("plans the next step: %s → %s", (pods, expected) => expect(next(pods, parallel)).toBe(expected));
 
   test("maxUnavailable limits the pods that are replaced at once", () => {
     const updateStrategy = { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 2 } } as const;
@@ -119,7 +119,7 @@ describe("in parallel", () => {
   });
 });
 
-test("pods below the partition keep their revision, also after a loss", () => {
+test("pods below the partition keep their revision, even after a loss", () => {
   expect(next("ooo", partition(2))).toBe("-2");
   expect(next("oon", partition(2))).toBe("");
   const facts = { statefulSet: setOf(partition(2)), current: old, update: present, nowMs: startMs };
@@ -188,10 +188,10 @@ describe("status", () => {
   });
 });
 
-describe("a member", () => {
+describe("a StatefulSet pod", () => {
   const volumeClaimTemplates = [{ metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce" as const] } }];
 
-  test("has a name, a host name, labels and claims of its own", () => {
+  test("has a name, a host name, labels and PVCs of its own", () => {
     const pod = newMember(setOf({ volumeClaimTemplates }), present, 1);
     expect(pod.metadata).toMatchObject({
       name: "db-1",
@@ -209,7 +209,7 @@ describe("a member", () => {
     });
   });
 
-  test("leaves a claim alone that another object controls", () => {
+  test("leaves a PVC alone that another object controls", () => {
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: "Delete", whenScaled: "Delete" };
     const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy });
     const claim = claimsOf(set, 1).get("data")!;
@@ -217,7 +217,7 @@ describe("a member", () => {
     expect(ownersOfClaim(set, claim, testPod("db-1"), true)).toBeUndefined();
   });
 
-  test("has claims whose owners follow the retention policy", () => {
+  test("has PVCs whose owners follow the retention policy", () => {
     const pod = testPod("db-1");
     const owners = (whenDeleted: string, whenScaled: string, isSurplus: boolean) => {
       const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled } });

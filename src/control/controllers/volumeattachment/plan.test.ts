@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
 import { fencedUnmountMs, mayDetach, planAttachments, unmountTimeoutMs } from "./plan.ts";
 
-test("an exclusive volume goes to one node, and only while no other has it", () => {
+test("an exclusive volume is attached to only one node at a time", () => {
   const plan = (present: string[]) => planAttachments({ wanted: ["a", "b"], present, isExclusive: true });
   expect(plan([])).toEqual({ attach: ["a"], blocked: ["b"], detach: [] });
   expect(plan(["b"])).toEqual({ attach: [], blocked: ["a"], detach: [] });
@@ -14,7 +14,7 @@ test.each([
   { ready: "Unknown", unwantedForMs: unmountTimeoutMs - 1, taint: "", may: false },
   { ready: "Unknown", unwantedForMs: unmountTimeoutMs, taint: "", may: true },
   { ready: "Unknown", unwantedForMs: 0, taint: "node.kubernetes.io/out-of-service", may: true },
-] as const)("a volume that a node has mounted: %j", ({ ready, unwantedForMs, taint, may }) => {
+] as const)("decides whether a mounted volume may be detached: %j", ({ ready, unwantedForMs, taint, may }) => {
   const node: Node = {
     metadata: {},
     spec: { taints: [{ key: taint, effect: "NoExecute" }] },
@@ -37,7 +37,7 @@ test.each([
   { ready: "Unknown", unwantedForMs: unmountTimeoutMs, may: true },
   { ready: "True", unwantedForMs: 0, may: false },
   { ready: "True", unwantedForMs: unmountTimeoutMs, may: true },
-])("a volume that a deleted node had mounted: %j", ({ ready, unwantedForMs, may }) => {
+])("decides whether a volume may be detached from a deleted node: %j", ({ ready, unwantedForMs, may }) => {
   const deletedNode = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
   expect(mayDetach({ node: undefined, deletedNode, volume: "v", unwantedForMs })).toBe(may);
 });

@@ -70,9 +70,9 @@ describe("one request", () => {
   ];
   const table: readonly (readonly [string, DeviceClaim, readonly Device[], readonly string[] | string])[] = [
     ["any", asking(testRequest("r")), gpus("a", "b"), ["r: a"]],
-    ["none there", asking(testRequest("r")), [], nothing],
+    ["no devices", asking(testRequest("r")), [], nothing],
     ["two", asking(testRequest("r", { count: 2 })), gpus("a", "b", "c"), ["r: a", "r: b"]],
-    ["too many", asking(testRequest("r", { count: 3 })), gpus("a", "b"), nothing],
+    ["too many devices", asking(testRequest("r", { count: 3 })), gpus("a", "b"), nothing],
     ["an attribute", asking(testRequest("r", where(`${own("model")} == "large"`))), models, ["r: b"]],
     ["the driver", asking(testRequest("r", where('device.driver == "other.example.com"'))), models, nothing],
     [
@@ -82,7 +82,7 @@ describe("one request", () => {
       ["r: b"],
     ],
     [
-      "a domain that the device has nothing of",
+      "an attribute domain that the device lacks",
       asking(
         testRequest(
           "r",
@@ -93,13 +93,13 @@ describe("one request", () => {
       ["r: a"],
     ],
     [
-      "a class that selects",
+      "a class with a selector",
       asking(testRequest("r", { deviceClassName: "large" })),
       [device("a", {}, memory("16Gi")), device("b", {}, memory("80Gi"))],
       ["r: b"],
     ],
     ["all", asking(testRequest("r", { allocationMode: "All", count: undefined })), gpus("a", "b"), ["r: a", "r: b"]],
-    ["all of none", asking(testRequest("r", { allocationMode: "All", count: undefined })), [], nothing],
+    ["mode All without devices", asking(testRequest("r", { allocationMode: "All", count: undefined })), [], nothing],
     [
       "a selector that fails",
       asking(testRequest("r", where(own("missing")))),
@@ -114,7 +114,8 @@ describe("one request", () => {
     ],
   ];
   for (const [why, claim, devices, expected] of table) {
-    test(why, () => expect(outcome(claim, [local(devices)])).toEqual(expected));
+    test(`is allocated or rejected as expected: ${why}`, () =>
+      expect(outcome(claim, [local(devices)])).toEqual(expected));
   }
 
   test("a claim gets at most 32 devices", () => {
@@ -124,7 +125,7 @@ describe("one request", () => {
   });
 });
 
-describe("several", () => {
+describe("several requests", () => {
   const onlyB = where(`${own("model")} == "b"`);
   const models = ["a", "b"].map((name) => device(name, { model: { string: name } }));
 
@@ -135,7 +136,7 @@ describe("several", () => {
     ]);
   });
 
-  test("an earlier claim does the same for a later claim", () => {
+  test("an earlier claim leaves a device to a later claim that has no other choice", () => {
     const claims = [asking(testRequest("any")), asking(testRequest("b", onlyB))];
     expect(outcome(claims, [local([...models].reverse())])).toEqual(["any: a", "b: b"]);
   });
@@ -158,7 +159,7 @@ describe("several", () => {
   });
 });
 
-describe("constraints", () => {
+describe("device constraints", () => {
   const numa = (name: string, node: number) => device(name, { numa: { int: node }, sockets: { ints: [node, 7] } });
   const devices = [numa("a", 0), numa("b", 1), numa("c", 1), device("d")];
   const two = testRequest("r", { count: 2 });
@@ -276,7 +277,7 @@ describe("shared counters", () => {
   });
 });
 
-describe("pools", () => {
+describe("device pools", () => {
   const ask = asking(testRequest("r"));
   const all = asking(testRequest("r", { allocationMode: "All", count: undefined }));
   const part = (name: string, devices: readonly Device[], generation: number, resourceSliceCount: number) => {

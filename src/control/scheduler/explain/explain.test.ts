@@ -61,7 +61,7 @@ test("each planned pod counts for the next, and victims are named", () => {
   expect(second).not.toHaveProperty("preempts");
 });
 
-test("a reason for all nodes is in the outcome only", () => {
+test("a reason that applies to all nodes appears only in the outcome", () => {
   const { snapshot } = testState(nodes);
   const wanted = testPod("p", { spec: { volumes: [{ name: "d", persistentVolumeClaim: { claimName: "data" } }] } });
   const { outcome, nodes: told } = explainPod(wanted, snapshot);
@@ -105,7 +105,7 @@ describe("details", () => {
       "3 in kubernetes.io/hostname=full, 0 in the emptiest",
     ],
   ];
-  test.each(misses)("%s", (_, facts, detail) => {
+  test.each(misses)("explain a violation %s", (_, facts, detail) => {
     const on = { on: "full", labels: { app: "web" } };
     const { snapshot } = testState(nodes, [testPod("a", { ...on, port: 80 }), testPod("b", on), testPod("c", on)]);
     const told = explainPod(testPod("p", facts), snapshot).nodes.find((each) => each.node === "full");

@@ -18,7 +18,7 @@ const outcome = (planned: SchedulingPlan) =>
 
 const requestsOf = (of: Pod) => testState([]).cluster.podInfo(of).template.requests;
 
-describe("filters", () => {
+describe("filter plugins", () => {
   const taint = { key: "dedicated", value: "db", effect: "NoSchedule" as const };
   const term = (key: string, operator: "In" | "Gt" | "DoesNotExist", values: string[] = []) => ({
     affinity: {
@@ -56,7 +56,7 @@ describe("filters", () => {
     ],
     ["count", node("n", { pods: "1" }), pod("p"), unless("Too many pods"), [pod("o", { on: "n" })]],
     [
-      "taint of a shortage",
+      "a node pressure taint",
       node("n", { spec: { taints: [{ key: "node.kubernetes.io/disk-pressure", effect: "NoSchedule" }] } }),
       pod("p"),
       unless("node(s) had untolerated taint node.kubernetes.io/disk-pressure"),
@@ -78,7 +78,7 @@ describe("filters", () => {
     ["selected", node("n", { labels: { disk: "fast" } }), pod("p", { spec: { nodeSelector: { disk: "fast" } } }), "n"],
     ["affinity Gt", node("n", { labels: { gen: "7" } }), pod("p", { spec: term("gen", "Gt", ["6"]) }), "n"],
     [
-      "affinity Gt not",
+      "unmet affinity Gt",
       node("n", { labels: { gen: "6" } }),
       pod("p", { spec: term("gen", "Gt", ["6"]) }),
       unless("node(s) didn't match Pod's node affinity/selector"),
@@ -144,7 +144,8 @@ describe("filters", () => {
     ],
   ];
   for (const [why, on, wanted, expected, others = []] of table) {
-    test(why, () => expect(outcome(decide(testState([on], others), wanted))).toBe(expected));
+    test(`accept or reject a node: ${why}`, () =>
+      expect(outcome(decide(testState([on], others), wanted))).toBe(expected));
   }
 
   test("a gated pod is refused before any node is looked at", () => {
@@ -179,7 +180,7 @@ describe("filters", () => {
   });
 });
 
-describe("scores", () => {
+describe("score plugins", () => {
   test("prefers the emptier node", () => {
     const state = testState([node("a"), node("b")], [pod("o", { on: "a", requests: { cpu: "2", memory: "4Gi" } })]);
     expect(outcome(decide(state, pod("p", { requests: { cpu: "1", memory: "1Gi" } })))).toBe("b");

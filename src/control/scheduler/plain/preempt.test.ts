@@ -136,7 +136,7 @@ function changeNeighbour({ cluster }: TestState): void {
 
 const web = { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: { app: "web" } } };
 
-test("victims follow changes on other nodes: topology spread", () => {
+test("preemption victims are recomputed when other nodes change the topology spread", () => {
   const few = on("n1", ["a", "b"], { labels: { app: "web" } });
   const state = stateWith([...few, ...on("n1", ["c", "d"], { priority: 100 }), ...full]);
   const topologySpreadConstraints = [{ ...web, maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" as const }];
@@ -146,7 +146,7 @@ test("victims follow changes on other nodes: topology spread", () => {
   expect(outcome(state, wanted)).toMatch(/^n1: [ab]$/);
 });
 
-test("victims follow changes on other nodes: affinity", () => {
+test("preemption victims are recomputed when other nodes change pod affinity", () => {
   const few = on("n1", ["a"], { labels: { app: "web" } });
   const state = stateWith([...few, ...on("n1", ["b", "c", "d"], { priority: 100 }), ...full]);
   const affinity = { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [web] } };

@@ -15,7 +15,7 @@ function scene(has: Record<string, string>, used: Record<string, string>, asked:
   return [cluster.node("n")!, cluster.podInfo(testPod("p", { requests: asked })).template] as const;
 }
 
-test("upstream's example of bin packing: 60 of 100 on the first node, 69 on the second", () => {
+test("scores upstream's bin packing example as 60 on the first node and 69 on the second", () => {
   const strategy: ScoringStrategy = {
     type: "RequestedToCapacityRatio",
     resources: [

@@ -26,7 +26,7 @@ function pop(queue: SchedulingQueue, nowMs = 0): QueuedPod {
 }
 
 describe("SchedulingQueue", () => {
-  test("priority first, then order of arrival", () => {
+  test("orders pods by priority, then by arrival", () => {
     const queue = new SchedulingQueue(plugins);
     for (const [name, priority] of [
       ["a", 0],
@@ -69,7 +69,7 @@ describe("SchedulingQueue", () => {
     expect(drain(queue, 3 * initialMs)).toEqual(["a"]);
   });
 
-  test("without any event a pod is tried again after five minutes", () => {
+  test("without any event a pod is retried after five minutes", () => {
     const queue = new SchedulingQueue(plugins);
     queue.add(info("a"));
     queue.putUnschedulable(pop(queue), new Set(), 0);

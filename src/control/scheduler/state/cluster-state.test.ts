@@ -4,7 +4,7 @@ import { testNode as node, testState, testPod as pod } from "../test-objects.ts"
 
 const types = (events: ReturnType<ClusterState["putNode"]>) => events.map((each) => each.type);
 
-test("each change returns its events, a heartbeat none", () => {
+test("each cluster change returns its scheduling events, and a heartbeat returns none", () => {
   const state = new ClusterState();
   expect(types(state.putNode(node("a")))).toEqual(["nodeAdded"]);
   expect(state.putNode({ ...node("a"), metadata: { ...node("a").metadata, resourceVersion: "7" } })).toEqual([]);

@@ -100,7 +100,7 @@ function outcome(storage: Storage, wanted: Pod, others: readonly Pod[] = []): st
   return planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0]!;
 }
 
-test("missing and unbound immediate claims refuse all nodes", () => {
+test("missing and unbound immediate PVCs refuse all nodes", () => {
   expect(outcome({}, using("p", claimed("data")))).toBe(
     '0/2 nodes are available: persistentvolumeclaim "data" not found.',
   );
@@ -112,7 +112,7 @@ test("missing and unbound immediate claims refuse all nodes", () => {
   );
 });
 
-test("a pod goes to a node that can reach its volume", () => {
+test("a pod is scheduled to a node that can reach its volume", () => {
   const storage = { claims: [boundClaim("data", "v")], volumes: [volume("v", "b")] };
   expect(outcome(storage, using("p", claimed("data")))).toBe("b");
   expect(outcome({ ...storage, volumes: [volume("v", "c")] }, using("p", claimed("data")))).toBe(
@@ -122,7 +122,7 @@ test("a pod goes to a node that can reach its volume", () => {
   expect(outcome({ ...storage, volumes: [labelled] }, using("p", claimed("data")))).toBe("a");
 });
 
-test("an unbound claim gets a free volume, or one is provisioned", () => {
+test("an unbound PVC gets a free volume, or one is provisioned", () => {
   const local = {
     claims: [claim("data", "local")],
     volumes: [volume("small", "a", { capacity: { storage: "1Mi" } }), volume("v", "b")],
@@ -174,7 +174,7 @@ test("a pod is placed where its new volumes leave the most free capacity", () =>
   }
 });
 
-test("ReadWriteOncePod claims and exclusive disks refuse a second pod", () => {
+test("ReadWriteOncePod PVCs and exclusive disks refuse a second pod", () => {
   const exclusive = { claims: [boundClaim("data", "v", ["ReadWriteOncePod"])], volumes: [volume("v", "")] };
   expect(outcome(exclusive, using("p", claimed("data")), [using("o", claimed("data"), "a")])).toBe(
     "0/2 nodes are available: 2 node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode.",

@@ -64,7 +64,7 @@ test("a problem is sent once when it starts and once when it is resolved, across
   expect(bodies(await during(600, []))).toEqual(["RESOLVED Node m2: It is silent."]);
 });
 
-test("a problem that flaps for hours costs four messages", async () => {
+test("a problem that flaps for hours sends only four messages", async () => {
   const { during } = await setUp();
   const all: Payload[] = [];
   for (let round = 0; round < 50; round++) all.push(...(await during(120, [alert("m2")])), ...(await during(120, [])));
@@ -72,7 +72,7 @@ test("a problem that flaps for hours costs four messages", async () => {
   expect(bodies(all).map((each) => each.split(" ")[0])).toEqual(["CRITICAL", "RESOLVED", "CRITICAL", "RESOLVED"]);
 });
 
-test("a storm is one short message, and hides no problem of the cluster", async () => {
+test("an alert storm is summarized in one short message that omits no cluster-level problem", async () => {
   const { during, status } = await setUp();
   const storm = Array.from({ length: 2_000 }, (_, at) =>
     alert(`web${at}`, { namespace: "shop", summary: "é".repeat(300) }),

@@ -43,7 +43,7 @@ test.each<[string, Partial<BackupLeaveFacts>, string[]]>([
   ["a DaemonSet's host path", { pods: [writer("DaemonSet")] }, []],
   ["a backed-up host path without a pod", included("m1:/srv/db"), ["/srv/db"]],
   ["another node's host path", included("m2:/srv/db"), []],
-])("leaving with %s", (_title, facts, named) => {
+])("determines what blocks a node from leaving, given %s", (_title, facts, named) => {
   const nodes = ["m1", "m2"].map((name) => ({ metadata: { name } }));
   const blockers = leaveBlockersOf({
     nodeName: "m1",

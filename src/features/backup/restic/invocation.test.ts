@@ -21,7 +21,7 @@ test("a backend gets only its own variables, and no secret is in a flag", () => 
 test.each([
   ["sftp:me@nas:/backups/m1", "'-oIdentityFile=/run/sshKey' '-s' '--' 'me@nas' 'sftp'"],
   ["sftp://me@[fd00::1]:2222//backups/m1", "'-oPort=2222' '-oIdentityFile=/run/sshKey' '-s' '--' 'me@fd00::1' 'sftp'"],
-])("ssh for %s", (url, end) => {
+])("builds the ssh command for %s", (url, end) => {
   expect(invoke(url, { sshKey: "KEY" }).flags.at(-1)).toEndWith(end);
 });
 

@@ -7,7 +7,7 @@ const parse = (flags: Partial<ApplicationFlags>, words = ["shop"]) =>
   parseApplication(words, { image: "shop:1", host: [], env: [], envFile: [], volume: [], ...flags });
 const kindsOf = (flags: Partial<ApplicationFlags>) => manifestsOf(parse(flags)).map(({ kind }) => kind);
 
-test("a port adds a Service and an Ingress, and a volume adds a claim", () => {
+test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {
   expect(kindsOf({})).toEqual(["Deployment"]);
   expect(kindsOf({ port: "80" })).toEqual(["Deployment", "Service", "Ingress"]);
   expect(kindsOf({ port: "80", internal: true, volume: ["/d"] })).toEqual([
@@ -27,7 +27,7 @@ test("sizes, variables and arguments mean what they mean in Docker", () => {
   });
 });
 
-test("the name of a claim depends on its path alone, and differs for similar paths", () => {
+test("the name of a PVC depends on its path alone, and differs for similar paths", () => {
   const claims = (...volume: string[]) => manifestsOf(parse({ volume })).map(({ metadata }) => metadata.name);
   expect(claims("/a-b", "/a/b/")[1]).toBe(claims("/a/b:2Gi")[0]);
   expect(claims("/a-b")[0]).not.toBe(claims("/a/b")[0]);

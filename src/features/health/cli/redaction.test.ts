@@ -17,7 +17,7 @@ test.each(
       mountOptions: ["pass=PLANTED"],
       parameters: { k: "PLANTED" },
     },
-    "the last words of a container": { state: { terminated: { reason: "Error", message: "PLANTED" } } },
+    "a container's termination message": { state: { terminated: { reason: "Error", message: "PLANTED" } } },
     "the output of a probe": { reason: "Unhealthy", message: "Readiness probe failed: PLANTED" },
     "the output of a hook": { reason: "FailedPostStartHook", message: "PLANTED" },
     "the address of a webhook": { clientConfig: { url: "https://me:PLANTED@hook.test/?key=PLANTED" } },

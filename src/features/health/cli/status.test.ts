@@ -29,7 +29,7 @@ test("pods that have ended or are being deleted do not count as not ready", () =
 
 const node = { dataDirectory: "/data", nodeName: "n1", runtime: "embedded", server: "https://127.0.0.1:6443" };
 
-test("the node and the API server respond", () => {
+test("prints the status when the node and the API server respond", () => {
   const parts = [
     { name: "kubelet", pid: 8, restarts: 0 },
     { name: "services", pid: 9, restarts: 2 },
@@ -79,7 +79,7 @@ CRITICAL  Deployment shop/web, 2 pods, for 5m
 `);
 });
 
-test("neither the node nor the API server responds", () => {
+test("prints the status when neither the node nor the API server responds", () => {
   expect(
     formatStatus(
       problemCatalog,

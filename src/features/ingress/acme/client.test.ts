@@ -107,7 +107,7 @@ async function order(given: Parameters<typeof acmeServer>[0] = {}) {
   return { result, requests, delaysMs: clock.after.mock.calls.map(([ms]) => ms) };
 }
 
-describe("an order", () => {
+describe("an ACME order", () => {
   test("passes through all steps and waits for the server", async () => {
     const { result, requests } = await order();
     expect(await result).toBe("PEM");

@@ -104,7 +104,7 @@ test.each<[string, ConnectionFailure, number, string]>([
   ["PUT", "staleConnection", 1, "start 1 end start 1 end start 1 end 502"],
   ["POST", "staleConnection", 1, "start 1 end 502"],
   ["PUT", "reset", 1, "start 1 end 502"],
-])("%s after %s with a body of %d bytes: %s", (method, failure, bodyBytes, expected) => {
+])("decides whether to retry %s after %s with a body of %d bytes: %s", (method, failure, bodyBytes, expected) => {
   const seen: (number | string)[] = [];
   const running: ResponseEvents[] = [];
   const writer = { write: nothing, end: nothing, consume: nothing, abort: nothing, isFull: false };

@@ -30,7 +30,7 @@ test("routes match paths as servers interpret them", () => {
   for (const [target, path] of table) expect([target, parseTarget(target)?.path]).toEqual([target, path]);
 });
 
-test("the host of an authority", () => {
+test("extracts the host from an HTTP authority", () => {
   expect(["a.b", "a.b:80", "[::1]", "[::1]:80"].map(hostOf)).toEqual(["a.b", "a.b", "[::1]", "[::1]"]);
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { firstIndexes, repeatsIn } from "./duplicates.ts";
 
-test("an element is a repeat if it equals an earlier element", () => {
+test("an element counts as a duplicate if it equals an earlier element", () => {
   const list = ["a", "b", "a", "", "", "b"];
   const isRepeated = repeatsIn(list);
   expect(list.map((_, index) => isRepeated(index))).toEqual([false, false, true, false, true, true]);

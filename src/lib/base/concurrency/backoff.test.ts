@@ -3,7 +3,7 @@ import { backoffMs, exactBackoffMs } from "./backoff.ts";
 
 const backoff = { initialMs: 100, maxMs: 1_000 };
 
-test("the delay doubles up to the maximum, however many retries there are", () => {
+test("the backoff delay doubles up to the maximum, however many retries there are", () => {
   const delays = [0, 1, 2, 3, 4, 5_000].map((retries) => exactBackoffMs(backoff, retries));
   expect(delays).toEqual([100, 200, 400, 800, 1_000, 1_000]);
   expect(exactBackoffMs({ ...backoff, factor: 1.5 }, 2)).toBe(225);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { TokenBucket } from "./token-bucket.ts";
 
-test("allows a burst, then the rate", () => {
+test("allows a burst, then limits to the refill rate", () => {
   const bucket = new TokenBucket({ perSecond: 2, burst: 3 }, 0);
   expect([0, 0, 0, 0].map((at) => bucket.take(at))).toEqual([true, true, true, false]);
   expect(bucket.waitMs(0)).toBe(500);

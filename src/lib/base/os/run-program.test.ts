@@ -19,7 +19,7 @@ test.each<[string, ProgramOptions, string | RegExp]>([
   ["seq 100000 >&2; exit 1", {}, /^sh exited with code 1: [\d\n]{1,2000}100000$/],
   ["kill -TERM $$", { exitCodes: "any" }, "sh was killed by SIGTERM"],
   ["trap '' TERM; exec sleep 600", { timeoutMs: 50 }, "sh timed out after 0.05 s"],
-])("%s fails", async (script, options, message) => {
+])("the command %s is reported as failed", async (script, options, message) => {
   await expect(shell(script, options)).rejects.toThrow(message);
 });
 

@@ -3,7 +3,7 @@ import { readUpgradeResponse } from "./upgrade.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-test("response heads", () => {
+test("parses the status line and headers of an upgrade response", () => {
   const head = readUpgradeResponse(bytes("HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\n\r\nbytes"));
   if (typeof head === "string") throw new Error(head);
   expect([head.status, head.headers.get("upgrade"), head.length]).toEqual([101, "x", 48]);

@@ -114,7 +114,7 @@ class Wire {
 }
 
 describe("http2", () => {
-  test("a call: request with data, response with data and trailers", () => {
+  test("carries a request with data, and a response with data and trailers", () => {
     const wire = new Wire("server");
     wire.headers(1, request).data(1, 5, true);
     wire.end.headers(1, answer);
@@ -254,7 +254,7 @@ describe("http2", () => {
     expect(wire.headers(5, request, true).take()).toEqual(["> reset 5 7"]);
   });
 
-  test("client: responses, trailers; a GOAWAY refuses unprocessed streams", () => {
+  test("a client receives responses and trailers, and a GOAWAY fails unprocessed streams", () => {
     const wire = new Wire("client");
     expect([wire.end.open(request), wire.end.open(request)]).toEqual([1, 3]);
     wire.end.data(1, bytes(4), true);
@@ -310,18 +310,18 @@ describe("http2", () => {
   test.each<[string, (wire: Wire) => unknown, number]>([
     ["a frame that is too large", (wire) => wire.data(1, 16_385), 6],
     ["data on a stream that was not opened", (wire) => wire.data(1, 1), 1],
-    ["a stream of ours, opened by the other end", (wire) => wire.headers(2, request), 1],
+    ["a peer's stream with an ID of the wrong parity", (wire) => wire.headers(2, request), 1],
     ["a stream number that goes back to an unused one", (wire) => wire.headers(5, request).data(7, 1), 1],
     ["headers on stream 0", (wire) => wire.headers(0, request), 1],
     ["settings of odd size", (wire) => wire.send((w) => w.frame(frameTypes.settings, 0, 0, bytes(5))), 6],
-    ["a window of zero more", (wire) => wire.window(0, 0), 1],
+    ["a window increment of zero", (wire) => wire.window(0, 0), 1],
     ["a window beyond 2^31", (wire) => wire.window(0, 2 ** 31 - 1), 3],
     ["an initial window beyond 2^31", (wire) => wire.send((w) => w.settings([[4, 2 ** 31]])), 3],
     ["a push", (wire) => wire.send((w) => w.numbers(frameTypes.pushPromise, 1, 0)), 1],
     ["a ping of the wrong size", (wire) => wire.send((w) => w.numbers(frameTypes.ping, 0, 1)), 6],
     ["a broken header block", (wire) => wire.send((w) => w.frame(1, flags.endHeaders, 1, bytes(1).fill(0xff))), 9],
     [
-      "a header block with something in between",
+      "a header block interrupted by another frame",
       (wire) =>
         wire.send(
           (w) => w.frame(frameTypes.headers, 0, 1, bytes(1)),

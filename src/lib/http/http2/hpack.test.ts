@@ -26,7 +26,7 @@ describe("hpack", () => {
     expect(depths.reduce((sum, depth) => sum + 2 ** -depth, 0)).toBe(1);
   });
 
-  test("the RFC's requests, plain and with Huffman code, one after another on a connection (appendix C.3, C.4)", () => {
+  test("decodes the RFC's requests, plain and with Huffman code, one after another on a connection (appendix C.3, C.4)", () => {
     const plain = new HpackDecoder(limits);
     const huffman = new HpackDecoder(limits);
     const cases = [
@@ -58,7 +58,7 @@ describe("hpack", () => {
     }
   });
 
-  test("the RFC's responses, with a table so small that entries are evicted (appendix C.6)", () => {
+  test("decodes the RFC's responses, with a table so small that entries are evicted (appendix C.6)", () => {
     const decoder = new HpackDecoder({ ...limits, tableBytesMax: 256 });
     expect(
       lines(

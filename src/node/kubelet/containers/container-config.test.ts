@@ -130,7 +130,7 @@ describe("security settings", () => {
     [{}, { appArmorProfile: localhost }, { appArmor: { profile: "strict" } }],
     [{ appArmorProfile: unconfined }, { appArmorProfile: localhost }, { appArmor: "unconfined" }],
     [{ appArmorProfile: { type: "RuntimeDefault" } }, { appArmorProfile: unconfined }, {}],
-  ])("%j on the container and %j on the pod", (own, ofPod, expected) => {
+  ])("are merged from %j on the container and %j on the pod", (own, ofPod, expected) => {
     expect(securityOf(own, ofPod, { hasAppArmor: true })).toStrictEqual({ ...defaultSecurity, ...expected });
   });
 
@@ -331,7 +331,7 @@ describe("a sandbox", () => {
     ["an egress limit", podOf({}, {}, { "kubernetes.io/egress-bandwidth": "2M" }), { bandwidth: { egress: 2e6 } }],
     ["a fence", podOf({}, {}, { "kubun.dev/fence-after": "5m" }), { isFenced: true }],
     ["a static manifest", podOf({}, {}, fromFile), { annotations: fromFile }],
-  ])("for a pod with %s", (_title, pod, expected) => {
+  ])("is configured for a pod with %s", (_title, pod, expected) => {
     expect(sandboxOf(pod)).toEqual({ ...defaults, ...expected });
   });
 

@@ -3,7 +3,7 @@ import type { Container, Pod } from "#api/types/core.v1.ts";
 import { environmentOf } from "./environment.ts";
 import { Expander, referencesIn } from "./expansion.ts";
 
-test("references, unknown names and escapes", () => {
+test("expands variable references, keeps unknown names, and honors escapes", () => {
   const lookup = (name: string) => ({ A: "a", EMPTY: "" })[name];
   const expand = (text: string) => new Expander().expand(text, lookup);
   expect(["$(A)", "$$(A)", "$$$(A)", "$(NOPE)$(", "x$(EMPTY)y$(A)$"].map(expand)).toEqual([

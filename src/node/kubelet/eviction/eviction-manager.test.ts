@@ -57,12 +57,12 @@ async function evictedWith(names: readonly string[], read: (at: Moment) => { isS
   return evicted;
 }
 
-describe("a shortage of memory", () => {
-  test("that ends while the pods are measured evicts none", async () => {
+describe("memory pressure", () => {
+  test("that ends while the pods are measured evicts no pod", async () => {
     expect(await evictedWith(["innocent"], ({ isMeasured }) => ({ isShort: !isMeasured }))).toEqual([]);
   });
 
-  test("that still shows just after the kernel has killed a process evicts none", async () => {
+  test("that still shows just after the kernel has killed a process evicts no pod", async () => {
     expect(await evictedWith(["innocent"], ({ ms }) => ({ isShort: ms < 500, oomKills: 1 }))).toEqual([]);
   });
 

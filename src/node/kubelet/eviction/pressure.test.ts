@@ -50,8 +50,8 @@ function replay(
   });
 }
 
-describe("pressure", () => {
-  test("a hard threshold is due at once; its condition ends five minutes after the shortage", () => {
+describe("node pressure", () => {
+  test("a hard threshold triggers immediately; its condition ends five minutes after the shortage", () => {
     const steps = replay(policy({ hard: "nodefs.available<10%" }), [
       [0, { "nodefs.available": 100 }],
       [1, { "nodefs.available": 99 }],
@@ -62,7 +62,7 @@ describe("pressure", () => {
     expect(steps).toEqual([" → ", "DiskPressure → nodefs.available", "DiskPressure → ", "DiskPressure → ", " → "]);
   });
 
-  test("a soft threshold sets its condition at once, and is due after its grace period without interruption", () => {
+  test("a soft threshold sets its condition at once, and triggers after its grace period without interruption", () => {
     const rules = policy({ soft: "memory.available<300", grace: "memory.available=2m" });
     const short = { "memory.available": 299 };
     const steps = replay(rules, [
@@ -76,7 +76,7 @@ describe("pressure", () => {
     expect(steps).toEqual([waiting, waiting, waiting, waiting, "MemoryPressure → memory.available"]);
   });
 
-  test("a threshold that was due stays so until its minimum reclaim is available, too", () => {
+  test("a triggered threshold stays active until its minimum reclaim is met", () => {
     const rules = policy({ hard: "imagefs.available<100", reclaim: "imagefs.available=50" });
     const steps = replay(rules, [
       [0, { "imagefs.available": 149 }],
@@ -112,7 +112,7 @@ describe("pressure", () => {
   });
 });
 
-describe("thresholds", () => {
+describe("eviction thresholds", () => {
   test("the defaults are upstream's, capped at their value for a 100 GiB disk", () => {
     const amounts = (capacity: number) =>
       [...defaultHardThresholds].map(([signal, value]) => [signal, amountOf(value, { available: 0, capacity })]);

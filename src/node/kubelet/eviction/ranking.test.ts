@@ -27,7 +27,7 @@ const order = (signal: EvictionSignal, candidates: readonly Candidate[], hasDedi
   rankForEviction(candidates, { signal, hasDedicatedImageFs }).map((each) => each.pod.metadata.name);
 
 describe("order of eviction", () => {
-  test("memory: above the request, then low priority, then most above the request; never critical pods", () => {
+  test("memory: pods above their request come first, then low priority, then the largest excess; critical pods are exempt", () => {
     const memory = (mebibytes: number) => using({ memoryBytes: mebibytes * mebibyte });
     const candidates = [
       { pod: pod("critical", { priority: 2_000_001_000 }), usage: memory(4000) },
@@ -67,7 +67,7 @@ describe("order of eviction", () => {
     expect(orderAt(4096)).toEqual(["innocent", "database", "hider"]);
   });
 
-  test("process ids: low priority, then most processes", () => {
+  test("PIDs: low-priority pods come first, then pods with the most processes", () => {
     const candidates = [
       { pod: pod("important bomb", { priority: 1 }), usage: using({ processes: 9000 }) },
       { pod: pod("few"), usage: using({ processes: 0 }) },
@@ -110,7 +110,7 @@ describe("messages", () => {
     ],
     ["pid.available", {}, "The node was low on resource: pids. Threshold quantity: 100Mi, available: 52Mi. "],
     ["nodefs.inodesFree", {}, "The node was low on resource: inodes. Threshold quantity: 100Mi, available: 52Mi. "],
-  ])("%s", (signal, usage, message) => {
+  ])("explain an eviction for the signal %s", (signal, usage, message) => {
     const threshold: Threshold = { signal, value: { type: "amount", amount: 100 * mebibyte }, gracePeriodMs: 0 };
     const candidate = { pod: pod("web", requesting({ memory: "512Mi" })), usage: using(usage) };
     const supplies = { [signal]: { available: 52 * mebibyte, capacity: 1000 * mebibyte } };
@@ -150,7 +150,7 @@ describe("limits of local storage", () => {
       'Usage of EmptyDir volume "data" exceeds the limit "1M". ',
     ],
     ["no limit", pod("web"), using({ layer: bytes(1e12) }), undefined],
-  ])("%s", (_, of, usage, message) => {
+  ])("are checked against usage: %s", (_, of, usage, message) => {
     expect(exceededLimit(of, usage)).toBe(message);
   });
 

@@ -60,7 +60,7 @@ describe("space to free", () => {
       { ...policy, highThresholdPercent: undefined },
       0,
     ],
-  ])("%s", (_, supply, rules, bytes) => {
+  ])("is computed for: %s", (_, supply, rules, bytes) => {
     expect(bytesToFree(rules, supply)).toBe(bytes);
   });
 });

@@ -23,7 +23,7 @@ test.each<[string, Partial<NodeLayout>]>([
   ["/run/containerd/containerd.sock", { runtimeName: "containerd" }],
   ["/var/run/docker.sock", { runtimeName: "docker" }],
   ["/var/lib/kubelet", { ...moved, runtimeName: "simulated" }],
-])("%s needs no explanation on the node %j", (path, node) => {
+])("%s causes no host path warning on the node %j", (path, node) => {
   expect(check([path], node)).toBe("");
 });
 
@@ -33,7 +33,7 @@ test.each<[string, Partial<NodeLayout>, RegExp]>([
   ["/var/log/", moved, /^optional .* --pod-logs-dir /],
   ["/var/lib/kubelet/config.yaml", {}, /^optional .*\/configz/],
   ["/var/run/containerd/containerd.sock", {}, /^optional .* --runtime cri/],
-])("%s is explained on the node %j", (path, node, expected) => {
+])("%s causes a host path warning on the node %j", (path, node, expected) => {
   expect(check([path], node)).toMatch(expected);
 });
 

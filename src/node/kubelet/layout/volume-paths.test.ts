@@ -11,7 +11,7 @@ test.each<[PersistentVolumeSpec, string | undefined]>([
   [{ nfs }, "volumes/kubernetes.io~nfs/pv"],
   [{ local: { path: "/disk" } }, "volumes/kubernetes.io~local-volume/pv"],
   [{ hostPath: { path: "/disk" } }, undefined],
-])("a claim of %j has the name of its PersistentVolume", (spec, path) => {
+])("a PVC of %j has the name of its PersistentVolume", (spec, path) => {
   const volume = { name: "v", persistentVolumeClaim: { claimName: "claim" } };
   expect(volumePathOf(volume, { metadata: { name: "pv" }, spec })).toBe(path);
 });

@@ -254,7 +254,7 @@ test("files are read up to a limit, and missing files give undefined", async () 
   expect(statSync(join(directory, "f/x")).ino).toBe(before);
 });
 
-test("the machine has plausible facts", async () => {
+test("reports plausible machine information", async () => {
   const machine = await host.machine();
   expect(machine.operatingSystem).toBe("linux");
   expect(machine.cpus).toBeGreaterThan(0);
@@ -264,7 +264,7 @@ test("the machine has plausible facts", async () => {
 });
 
 describe("probes over the network", () => {
-  test("HTTP: status, headers, limits, redirects, and upstream's error messages", async () => {
+  test("HTTP probes handle status, headers, limits, redirects, and upstream's error messages", async () => {
     const seen: Headers[] = [];
     await using server = Bun.serve({
       port: 0,
@@ -319,7 +319,7 @@ describe("probes over the network", () => {
     expect(asked).toContain("X: 1\r\nX: 2\r\n");
   });
 
-  test("TCP", async () => {
+  test("TCP probes check that a port accepts connections", async () => {
     using server = Bun.listen({ port: 0, hostname: "127.0.0.1", socket: { data: () => undefined } });
     await host.connectTcp({ host: "127.0.0.1", port: server.port, timeoutMs: 30_000 });
     await expect(host.connectTcp({ host: "127.0.0.1", port: 1, timeoutMs: 30_000 })).rejects.toThrow(
@@ -345,7 +345,7 @@ describe("probes over the network", () => {
     }
   });
 
-  test("gRPC health", async () => {
+  test("gRPC probes use the health service", async () => {
     const bodies: Buffer[] = [];
     const server = createHttp2Server();
     server.on("stream", (stream: ServerHttp2Stream, headers) => {

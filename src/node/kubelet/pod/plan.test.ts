@@ -437,7 +437,7 @@ describe("after a fault or an update", () => {
     expect(nextActions(machine)[0]).toBe(action);
   });
 
-  test("a sidecar that has started once does not hold up initialization", () => {
+  test("a sidecar that has started once does not block initialization", () => {
     const machine = started({ initContainers: [container("s", { restartPolicy: "Always" }), container("i")] });
     machine.failing.add("s");
     machine.exit("s", 1);

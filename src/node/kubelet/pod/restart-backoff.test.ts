@@ -22,7 +22,7 @@ test("the first restart is immediate, and later ones wait from 10 s up to 5 minu
   expect(delays(8, 1000)).toEqual([0, 10, 20, 40, 80, 160, 300, 300]);
 });
 
-test("the delay is over when the clock was set back since", () => {
+test("the backoff ends if the clock was set back", () => {
   const run = { attempt: 3, startedAtMs: 1_000_000, finishedAtMs: 1_001_000 };
   expect(decideRestart(run, undefined, 1_002_000).type).toBe("wait");
   expect(decideRestart(run, undefined, 5_000).type).toBe("restart");
@@ -40,7 +40,7 @@ test("after a kubelet restart, the delay is derived from the attempt count", () 
   expect(delays(2, 1000, 4)).toEqual([80, 160]);
 });
 
-test("a maximum shortens the delay, also below the first one", () => {
+test("a configured maximum caps the delay, even below the initial delay", () => {
   const run = { attempt: 3, startedAtMs: 0, finishedAtMs: 1_000 };
   expect(decideRestart(run, undefined, 1_000, 2_000)).toEqual({ type: "wait", delayMs: 2_000, untilMs: 3_000 });
   expect(decideRestart(run, undefined, 3_000, 2_000).type).toBe("restart");

@@ -43,7 +43,7 @@ test("an HTTPS hook falls back to HTTP without its credentials, but a probe does
   ]);
 });
 
-test("a 3xx status that is no redirect succeeds with a warning", async () => {
+test("a 3xx status that is not a redirect succeeds with a warning", async () => {
   const host = createMemoryHost();
   host.httpGet = async () => ({ status: 304, body: "", location: "/" });
   const outcome = await runHandler({ host } as unknown as HandlerDependencies, { httpGet: { port: 80 } }, target);

@@ -15,7 +15,7 @@ function sample(minute: number, pods: Readonly<Record<string, string>>): NodeSam
   } as unknown as NodeSample;
 }
 
-test("points are averages of one pod, and stay when it is gone", () => {
+test("data points are per-pod averages, and are kept after the pod is deleted", () => {
   const history = new UsageHistory();
   const minutes: Record<string, string>[] = [{ web: "1" }, { web: "1" }, { web: "2" }, {}];
   for (const [minute, pods] of minutes.entries()) history.add(sample(minute, pods));
@@ -23,7 +23,7 @@ test("points are averages of one pod, and stay when it is gone", () => {
   expect(history.since(180_000)).toEqual({ node: [[180_000, 2, 100]], pods: {} });
 });
 
-test("it keeps six hours, and a thousand series", () => {
+test("the usage history keeps six hours, and a thousand series", () => {
   const history = new UsageHistory();
   const ofMinutes = (minute: number) =>
     Object.fromEntries(Array.from({ length: 10 }, (_, at) => [`job-${minute >> 1}-${at}`, "1"]));

@@ -22,7 +22,7 @@ describe("with the built-in network", () => {
     ["a leftover of flannel", { ...own, ...flannel }, ["10-flannel.conflist"]],
     ["Multus in front of flannel", multusWith({ delegates: [{ type: "flannel" }] }), ["00-multus.conf"]],
     ["a damaged file of other software", { "00-other.conf": "{" }, ["00-other.conf"]],
-  ])("%s needs no process", (_, files, ignored) => {
+  ])("%s runs no CNI plugin", (_, files, ignored) => {
     expect(select(files)).toEqual({ selection: { type: "in-process" }, ignored, pluginTypes: [] });
   });
 
@@ -51,7 +51,7 @@ describe("with the built-in network", () => {
       { "a.conflist": listOf("a", "kubun"), "a/1.conf": '{"type":"tuning"}' },
       ["kubun", "tuning"],
     ],
-  ])("%s is executed", (_, files, pluginTypes) => {
+  ])("the CNI plugins are executed for %s", (_, files, pluginTypes) => {
     expect(select(files)).toMatchObject({ selection: { type: "plugins" }, ignored: [], pluginTypes });
   });
 

@@ -37,7 +37,7 @@ test.each([
     ],
     2,
   ],
-])("the jump comes as late as it can in a firewall that %s", (_, listing, position) => {
+])("the jump rule is inserted as late as possible in a firewall that %s", (_, listing, position) => {
   const positions = plan(listing).flatMap((line) => /^-I INPUT (\d+)/.exec(line)?.[1] ?? []);
   expect(positions.map(Number)).toEqual(position === undefined ? [] : [position]);
 });

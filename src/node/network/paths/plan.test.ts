@@ -46,24 +46,24 @@ const pathOf = (from: Member, to: Member, all = [from, to]) =>
 test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord> | undefined, string]>([
   ["no probe has passed", {}, {}, "vxlan"],
   ["both kernels have WireGuard", { wireguard: kernel }, { wireguard: kernel }, "wireguard"],
-  ["one has only the program", { wireguard: kernel }, { wireguard: program }, "vxlan"],
+  ["one node has only userspace WireGuard", { wireguard: kernel }, { wireguard: program }, "vxlan"],
   [
-    "the program is needed",
+    "userspace WireGuard is needed",
     { wireguard: kernel, mode: "wireguard" },
     { wireguard: program, mode: "vxlan" },
     "wireguard",
   ],
   ["a probe has passed", { routes: { n2: 1500 }, wireguard: kernel }, { wireguard: kernel }, "routes"],
-  ["the other agent is away", { routes: { n2: 0 } }, { routes: { n1: 1500 } }, "routes"],
+  ["the other agent is down", { routes: { n2: 0 } }, { routes: { n1: 1500 } }, "routes"],
   ["the probes of both fail", { routes: { n2: 0, n3: 1500 } }, { routes: { n1: 0, n3: 1500 } }, "vxlan"],
   ["both have proven their segment", { routes: { n3: 1500 } }, { routes: { n4: 1500 } }, "routes"],
   ["they have proven different segments", { routes: { n3: 1500 } }, { routes: { n4: 1500 }, segment: "x" }, "vxlan"],
-  ["one asks for VXLAN", { routes: { n2: 1500 }, mode: "routes" }, { mode: "vxlan" }, "vxlan"],
-  ["one asks for routes", { mode: "routes" }, {}, "routes"],
-  ["one asks for routes, and the other is elsewhere", { mode: "routes" }, { segment: "x" }, "vxlan"],
+  ["one node requests VXLAN", { routes: { n2: 1500 }, mode: "routes" }, { mode: "vxlan" }, "vxlan"],
+  ["one node requests routes", { mode: "routes" }, {}, "routes"],
+  ["one node requests routes, and the other is on another segment", { mode: "routes" }, { segment: "x" }, "vxlan"],
   ["encryption is impossible", { mode: "wireguard", wireguard: kernel, routes: { n2: 1500 } }, {}, "blocked"],
   ["the other has published no key", { mode: "wireguard", wireguard: kernel }, undefined, "blocked"],
-])("the encapsulation when %s", (_, first, second, encapsulation) => {
+])("selects the encapsulation when %s", (_, first, second, encapsulation) => {
   expect<string>(pathOf(member(1, first), member(2, second)).hops[0].encapsulation).toBe(encapsulation);
 });
 
@@ -150,7 +150,7 @@ test("a node behind NAT gets no packets for an address that could be another's",
   expect(routes.flatMap(({ nodeAddress }) => nodeAddress ?? [])).toEqual(["192.168.5.1"]);
 });
 
-test("a copied key does not harm its owner", () => {
+test("a copied WireGuard key does not harm its owner", () => {
   const { proof: ofOwnKey } = keyPairOf(Buffer.alloc(32, 8).toString("base64"), "n3");
   const all = [proof, proof, ofOwnKey, "", "/".repeat(128)].map((each, index) =>
     member(index + 1, { wireguard: { ...kernel, proof: each } }),

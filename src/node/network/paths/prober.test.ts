@@ -57,7 +57,7 @@ test.each([1_500, 1_492, 1_279])("an MTU of %d is found, and never changes in an
   expect([...mtus]).toEqual([undefined, mtu]);
 });
 
-test("the measurement follows the path", async () => {
+test("the measured MTU follows changes in the path", async () => {
   const { world, link, ofServer } = connect();
   for (const change of [{}, { mtu: 1_300 }, { mtu: 1_420 }, { port: 50_000 }, { loss: 1 }, { loss: 0 }]) {
     Object.assign(link, change);

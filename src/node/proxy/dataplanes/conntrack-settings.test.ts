@@ -15,7 +15,7 @@ test.skipIf(cannotRun(noRoot, readSysctl(closeWait) === undefined && "this kerne
   ["a low value is raised and restored", "60", undefined, ["3600", "60"]],
   ["a high value is never lowered", "7200", undefined, ["7200", "7200"]],
   ["a value that was set later stays", "60", "900", ["3600", "900"]],
-])("%s", (_, first, later, [raised, restored]) => {
+])("conntrack sysctls: %s", (_, first, later, [raised, restored]) => {
   using namespace = new TestNamespace();
   using directory = mkdtempDisposableSync(join(tmpdir(), "kubun-conntrack-"));
   const read = () => [readSysctl(closeWait), readSysctl(liberal)];

@@ -697,7 +697,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     nft.commit(new NftBatch(family).deleteTable("somebody-else"));
   });
 
-  test("destroy leaves nothing", async () => {
+  test("destroy leaves nothing behind", async () => {
     using nft = new NftSocket(family);
     using route = new RouteSocket();
     const server = await pod("server");

@@ -305,14 +305,14 @@ describe("choosing an endpoint", () => {
   const endpoints = ["a", "b", "c"].map((address) => ({ address, port: 1, local: false }));
   const target = { type: "endpoints", endpoints } as const;
 
-  test("randomly and evenly", () => {
+  test("is random and uniform", () => {
     const chooser = new EndpointChooser();
     const choose = (chance: number) =>
       chooser.choose({ target, affinitySeconds: 0, client: "x", nowMs: 0, chance })?.address;
     expect([0, 0.33, 0.34, 0.66, 0.67, 0.999].map(choose)).toEqual(["a", "a", "b", "b", "c", "c"]);
   });
 
-  test("with affinity, the same endpoint until it expires or is removed", () => {
+  test("with affinity, returns the same endpoint until it expires or is removed", () => {
     const chooser = new EndpointChooser();
     const choose = (
       nowMs: number,

@@ -41,7 +41,7 @@ test.each(["OOMKilled", "Error"])("a kill is reported with the reason that comes
   expect(state.container("c").status).toMatchObject({ state: "exited", reason });
 });
 
-test("the end of a container that was stopped is reported at once", async () => {
+test("the exit of a container that was stopped is reported at once", async () => {
   const { state } = await killedContainer();
   state.expectExit("c");
   await state.refresh();

@@ -34,7 +34,7 @@ test("a runtime without such a configuration uses the default directories", () =
   });
 });
 
-test("names of slices", () => {
+test("converts cgroup paths to systemd slice names", () => {
   expect(sliceOf("kubepods/burstable/pod1-2")).toBe(
     "kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1_2.slice",
   );
@@ -45,7 +45,7 @@ test("signals have CRI's numbers", () => {
   expect(names.map(signalValueOf)).toEqual([1, 18, 34, 35, 50, 51, 65, 0]);
 });
 
-test("times of logs", () => {
+test("converts log timestamps", () => {
   expect(["2026-01-02T01:04:05.12+02:00", "2026-01-02T03:04:05Z"].map(normalizeLogTime)).toEqual([
     "2026-01-01T23:04:05.120000000Z",
     "2026-01-02T03:04:05.000000000Z",

@@ -11,7 +11,7 @@ import {
 describe("capabilities", () => {
   const resolve = (add: string[], drop: string[]) => resolveCapabilities({ privileged: false, add, drop });
 
-  test("defaults, ALL, and the order of the lists", () => {
+  test("are computed from the defaults, ALL, and the add and drop lists in order", () => {
     expect(resolve([], [])).toHaveLength(14);
     expect(resolve([], ["ALL"])).toEqual([]);
     expect(resolve(["NET_ADMIN"], ["ALL"])).toEqual(["NET_ADMIN"]);
@@ -40,7 +40,7 @@ describe("capabilities", () => {
     expect([...new Uint32Array(data.buffer)]).toEqual([0x21, 0x21, 0, 0x80, 0x80, 0]);
   });
 
-  test("the mask of /proc/<pid>/status", () => {
+  test("are parsed from the mask in /proc/<pid>/status", () => {
     const expected: readonly Capability[] = resolve([], []);
     expect(parseCapabilityMask("00000000a80425fb")).toEqual(expected);
   });

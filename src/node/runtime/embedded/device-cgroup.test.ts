@@ -17,7 +17,7 @@ afterAll(() => {
   if (canRun) rmdirSync(group);
 });
 
-test("cgroup v1 rules", () => {
+test("generates cgroup v1 device rules", () => {
   const disk = { path: "/dev/sda1", mode: S_IFBLK | 0o660, device: (8 << 8) | 1 };
   expect(deviceRules([nullDevice, disk]).map(formatRule)).toEqual([
     "c *:* m",
@@ -29,7 +29,7 @@ test("cgroup v1 rules", () => {
   ]);
 });
 
-test.skipIf(!canRun)("the cgroup v2 program lets a process open only its own devices", async () => {
+test.skipIf(!canRun)("the cgroup v2 BPF program lets a process open only its own devices", async () => {
   mkdirSync(group);
   attachProgram(group, buildDeviceProgram(deviceRules([nullDevice])));
   const attempts = [

@@ -35,7 +35,7 @@ test("decodes frames however the stream is split", () => {
   );
 });
 
-test("messages, acknowledgments and terminal sizes", () => {
+test("encodes messages, acknowledgments and terminal sizes", () => {
   const decoder = new FrameDecoder();
   const all = Buffer.concat([
     encodeMessage({ type: "exec", command: ["é"] }),

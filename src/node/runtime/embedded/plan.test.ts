@@ -113,7 +113,7 @@ describe("a container's plan", () => {
     ]);
   });
 
-  test("no_new_privs, then the filter, then capabilities, user, and only then the command", () => {
+  test("applies no_new_privs, the seccomp filter, capabilities and the user, in that order, before the command", () => {
     const order = [
       position("prctl", "no_new_privs"),
       position("seccomp"),
@@ -181,7 +181,7 @@ describe("cgroups", () => {
   const written = (settings: readonly { readonly file: string; readonly value: string }[]) =>
     Object.fromEntries(settings.map(({ file, value }) => [file, value]));
 
-  test("version 1", () => {
+  test("limits are mapped to cgroup v1 files", () => {
     expect(written(v1Settings(resources))).toEqual({
       "cpu.shares": "512",
       "cpu.cfs_period_us": "100000",
@@ -193,7 +193,7 @@ describe("cgroups", () => {
     expect(v1Settings({ ...resources, cpuShares: 0, cpuQuotaUs: 0, memoryLimitBytes: 0, pidsLimit: 0 })).toEqual([]);
   });
 
-  test("version 2", () => {
+  test("limits are mapped to cgroup v2 files", () => {
     expect(written(v2Settings(resources))).toEqual({
       "cpu.weight": "20",
       "cpu.max": "50000 100000",
@@ -261,7 +261,7 @@ describe("users", () => {
   const resolve = (change: Partial<Parameters<typeof resolveUser>[0]>) =>
     resolveUser({ imageUser: "", supplementalGroups: [], passwd, group, ...change });
 
-  test("the image's user: empty, name, number, with group", () => {
+  test("the image's user may be empty, a name or a UID, with an optional group", () => {
     expect(resolve({})).toEqual({ uid: 0, gid: 0, groups: [0], home: "/root" });
     expect(resolve({ imageUser: "app" })).toEqual({ uid: 1000, gid: 1001, groups: [1001, 2000], home: "/home/app" });
     expect(resolve({ imageUser: "1000" })).toMatchObject({ uid: 1000, gid: 1001, home: "/home/app" });
@@ -281,7 +281,7 @@ describe("users", () => {
     expect(resolve({ runAsUserName: "app" })).toMatchObject({ uid: 1000, groups: [1001, 2000] });
   });
 
-  test("no number becomes root", () => {
+  test("no numeric ID is mistaken for root", () => {
     expect(resolve({ runAsUser: 1000, passwd: "1000:x:0:0::/:/bin/sh" }).uid).toBe(1000);
     expect(resolve({ imageUser: "00000001000", passwd: "00000001000:x:0:0::/:/bin/sh" }).uid).toBe(1000);
     for (const imageUser of ["4294967295", "4294967296"])
@@ -328,7 +328,7 @@ describe("process", () => {
     expect(resolve({ command: ["c"], args: ["x"] }).argv).toEqual(["c", "x"]);
   });
 
-  test("environment: defaults, image, pod", () => {
+  test("the environment is merged from the defaults, the image and the pod", () => {
     expect(resolve({}).env).toEqual(["PATH=/bin", "HOSTNAME=pod", "A=pod", "HOME=/"]);
     expect(resolve({ tty: true }).env).toContain("TERM=xterm");
     expect(resolve({}).workingDirectory).toBe("/srv");

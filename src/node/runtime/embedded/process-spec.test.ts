@@ -67,7 +67,7 @@ describe("a container's process", () => {
     [{}, { overrides: { without: ["entrypoint"] } }, { argv: ["serve"] }],
     [{}, { overrides: { without: ["cmd"] } }, { argv: ["/entry"] }],
     [{}, { workingDirectory: "/srv" }, { workingDirectory: "/srv" }],
-  ])("with the security settings %j and %j", (security, fields, expected) => {
+  ])("applies the security settings %j and %j", (security, fields, expected) => {
     expect(resolve(configOf(security, fields), { appArmorProfile: "strict" })).toEqual({ ...defaults, ...expected });
   });
 

@@ -109,7 +109,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(await service.verify({})).toMatchObject({ images: 1, damaged: [], unread: [], runningDamaged: [] });
   });
 
-  test("GNU and ustar archives, long names, zstd and no compression", async () => {
+  test("unpacks GNU and ustar archives, long names, zstd and no compression", async () => {
     const long = `${"d".repeat(90)}/${"e".repeat(90)}/${"f".repeat(120)}`;
     const script = `mkdir -p ${long.slice(0, 181)}; echo deep > ${long}`;
     for (const [format, compress] of [
@@ -155,7 +155,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(readdirSync(join(root, "b"))).toEqual(["new"]);
   });
 
-  test("names that lead out are refused, and links cannot be followed out", async () => {
+  test("rejects path traversal in layer entries, including through links", async () => {
     const outside = join(directory, "outside");
     mkdirSync(outside, { recursive: true });
     const evil = (name: string) => {
@@ -249,12 +249,12 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     [404, "ImagePullFailed"],
     [429, "ImagePullFailed"],
     [503, "RegistryUnavailable"],
-  ])("status %d is %s", async (status, type) => {
+  ])("HTTP status %d is reported as %s", async (status, type) => {
     await using registry = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(null, { status }) });
     expect(await failure(createService().pull(`${registry.url.host}/x:1`, {}))).toMatchObject({ type });
   });
 
-  test("errors: not found, refused, denied, bad names", async () => {
+  test("reports missing images, refused connections, denied access and invalid names", async () => {
     using registry = fakeRegistry(new Map());
     const service = createService();
     const missing = await failure(service.pull(`${registry.host}/x:1`, {}));
@@ -326,7 +326,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(existsSync(join(path, "tmp/unfinished"))).toBe(false);
   });
 
-  test("archives: docker save and OCI layout, gzipped or not", async () => {
+  test("imports docker save and OCI layout archives, with or without gzip", async () => {
     const tar = tarOf("echo archived > file");
     const image = buildImage([tar]);
     const configName = `${sha256(image.config).slice(7)}.json`;
@@ -361,7 +361,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect((await failure(other.load(join(directory, "no-archive")))).type).toBe("ImagePullFailed");
   });
 
-  test.skipIf(cannotRun(noRoot, noTool("registry")))("a real registry", async () => {
+  test.skipIf(cannotRun(noRoot, noTool("registry")))("pulls from a real registry", async () => {
     const data = scratch();
     const configuration = join(data, "config.yml");
     writeFileSync(

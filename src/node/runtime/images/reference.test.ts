@@ -53,13 +53,13 @@ describe("references", () => {
     expect(() => parseReference("Nginx")).toThrow("repository name (library/Nginx) must be lowercase");
   });
 
-  test("loopback addresses", () => {
+  test("recognizes loopback registry addresses", () => {
     expect(["localhost", "localhost:80", "127.1.2.3", "[::1]:5"].every(isLoopback)).toBe(true);
     expect(["localhost.example.com", "127.0.0.1.example.com", "10.0.0.1:5000"].some(isLoopback)).toBe(false);
   });
 });
 
-test("challenges", () => {
+test("parses WWW-Authenticate challenges", () => {
   const header = 'Bearer realm="https://auth.example/token",service="reg",scope="repository:a/b:pull,push"';
   expect(parseChallenge(header)).toEqual({
     realm: "https://auth.example/token",

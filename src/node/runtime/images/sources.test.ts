@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     expect(registry.state.requests).toHaveLength(requestCount + 1);
   });
 
-  test("a private CA and a client certificate", async () => {
+  test("pulls with a private CA and a client certificate", async () => {
     const time = { nowMs: Date.now(), validDays: 1 };
     const authority = await createCa({ commonName: "registry", ...time });
     const { certificate: cert, key } = await issueCertificate(authority, {
@@ -152,7 +152,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     expect(await createService(path).pull(registry.name, {})).toBe(id);
   });
 
-  test("a slow registry does not hold up pulls from others", async () => {
+  test("a slow registry does not block pulls from others", async () => {
     const wide = serveImage(buildImage([1, 2, 3, 4].map((number) => tarOf(`touch ${number}`))));
     using slow = fakeRegistry(wide.content);
     const blobs = [...wide.content.keys()].slice(-4);

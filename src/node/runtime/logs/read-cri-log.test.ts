@@ -29,8 +29,8 @@ function text(record: LogRecord): string {
   return Buffer.from(record.content).toString() + (record.partial ? "…" : "");
 }
 
-describe("the format", () => {
-  test("a record and its line", () => {
+describe("the CRI log format", () => {
+  test("converts between a record and its log line", () => {
     const record = {
       time: "2026-01-01T00:00:00.000000000Z",
       stream: "stdout",
@@ -93,7 +93,7 @@ describe("reading", () => {
     expect((await read(path, { tailLines: 1 })).join("").length).toBe(40_000 + 2);
   });
 
-  test("since", async () => {
+  test("`since` omits older lines", async () => {
     const { path, writer } = createLog();
     for (let index = 0; index < 5; index++) writer.write("stdout", Buffer.from(`line ${index}\n`));
     expect(await read(path, { sinceMs: Date.UTC(2026, 0, 1) + 3000 })).toEqual(["line 3", "line 4"]);

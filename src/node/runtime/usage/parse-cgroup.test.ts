@@ -4,7 +4,7 @@ import { parseCpuNs, parseUsage } from "./parse-cgroup.ts";
 const reader = (files: Readonly<Record<string, string>>) => (controller: string, file: string) =>
   files[`${controller}/${file}`] ?? files[file] ?? "";
 
-test("version 2", () => {
+test("parses cgroup v2 usage", () => {
   const read = reader({
     "cpu.stat":
       "usage_usec 2500000\nuser_usec 2000000\nsystem_usec 500000\nnr_periods 40\nnr_throttled 10\nthrottled_usec 1500\n",
@@ -56,7 +56,7 @@ test("version 2", () => {
   expect(parseCpuNs(2, read)).toBe(2.5e9);
 });
 
-test("version 1", () => {
+test("parses cgroup v1 usage", () => {
   const read = reader({
     "cpuacct/cpuacct.usage": "2500000000\n",
     "cpuacct/cpuacct.stat": "user 200\nsystem 50\n",

@@ -119,7 +119,7 @@ async function check(transcript: string): Promise<void> {
 }
 
 describe("watch stream", () => {
-  test("watches of several keys, filters, previous values", () =>
+  test("supports multi-key watches, filters and previous values", () =>
     check(`
       put a=1
       watch a prev
@@ -136,7 +136,7 @@ describe("watch stream", () => {
         watch 1 @4 | 4 del a | 4 del b
       `));
 
-  test("IDs chosen by the server and by the client; a duplicate ID and an empty range are rejected", () =>
+  test("accepts IDs chosen by the server and by the client; a duplicate ID and an empty range are rejected", () =>
     check(`
       watch a id 1
         watch 1 @1 created
@@ -158,7 +158,7 @@ describe("watch stream", () => {
         watch 1 @2 | 2 put a=
       `));
 
-  test("watches from the past, from the future, and from a compacted revision", () =>
+  test("handles past, future and compacted start revisions", () =>
     check(`
       put a=1
       put a=2
@@ -180,7 +180,7 @@ describe("watch stream", () => {
       cancel 2
       `));
 
-  test("progress on request, and notifications for quiet watches", () =>
+  test("sends progress on request, and periodically to idle watches", () =>
     check(`
       progress
         watch -1 @1
@@ -345,6 +345,6 @@ describe("watch stream", () => {
       `));
 });
 
-test("the limits in the scripts above are the real ones", () => {
+test("the limits used in these tests match the production limits", () => {
   expect([queuedBytesHigh, responseBytes]).toEqual([2 * 1024 * 1024, 1024 * 1024]);
 });

@@ -105,7 +105,7 @@ describe("one key", () => {
   });
 });
 
-describe("moments", () => {
+describe("points in time", () => {
   test("are found by revision and by time", () => {
     const archive = openNew();
     for (const revision of [10, 20]) archive.append([change("/a", revision, `${revision}`)], moments(revision));

@@ -19,7 +19,7 @@ test("an abandoned proposal is not admitted later", () => {
   expect(sessions.export()).toEqual([{ member: 1, run: 1, upTo: 5, above: [] }]);
 });
 
-test("a new run ends the session of the previous one", () => {
+test("a restarted member ends the session of its previous run", () => {
   const sessions = new Sessions();
   expect(sessions.admit(origin(1, 1, 7))).toBe(true);
   expect(sessions.admit(origin(1, 1, 8))).toBe(true);

@@ -39,7 +39,7 @@ test("a hung sync is detected while it is still running", () => {
   ]);
 });
 
-test("a consistently slow disk is a problem above 200 ms per sync", () => {
+test("a consistently slow disk is reported as a problem above 200 ms per sync", () => {
   const steady = (tookMs: number) => after(...Array.from({ length: 99 }, () => [1, tookMs] as const)).slowness(2);
   expect([steady(50), steady(400)]).toEqual([undefined, "takes more than 200 ms for each write"]);
 });

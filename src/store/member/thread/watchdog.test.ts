@@ -22,7 +22,7 @@ test("a hung follower, or a leader that hangs right after its election, exits wi
   expect(hangAfter(6, true)).toEqual({ ping: 0, wait: 2, abort: 120 });
 });
 
-test("a late response restarts the count", () => {
+test("a late response resets the watchdog", () => {
   const watchdog = new Watchdog();
   for (let round = 0; round < 100; round++) {
     expect([1, 2, 3, 4].map(() => watchdog.tick(true))).toEqual(["ping", "wait", "wait", "wait"]);

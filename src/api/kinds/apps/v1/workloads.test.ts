@@ -181,7 +181,7 @@ describe("Deployment", () => {
     ]);
   });
 
-  test("prints its row", () => {
+  test("prints its table row", () => {
     const object = check.created((each) => (each.spec.replicas = 3));
     object.status = { replicas: 4, updatedReplicas: 2, readyReplicas: 3, availableReplicas: 3 };
     expect(check.row(object)).toEqual({
@@ -227,7 +227,7 @@ describe("ReplicaSet", () => {
     expect(replicaSets.selectableFields?.(check.created())).toEqual({ "status.replicas": "0" });
   });
 
-  test("prints its row", () => {
+  test("prints its table row", () => {
     const object = check.created();
     object.status = { replicas: 2, readyReplicas: 1 };
     expect(check.row(object)).toMatchObject({ Name: "web", Desired: 1, Current: 2, Ready: 1, Selector: "app=web" });

@@ -22,7 +22,7 @@ test.each([
   ["0 0 29 2 *", "2026-12-17T00:00:00Z", "2028-02-29T00:00"],
   ["5/20 0 * * *", "2026-12-17T00:05:00Z", "2026-12-17T00:25"],
   ["60 * * * *", "2026-12-17T00:00:00Z", "end of range (60) above maximum (59): 60"],
-])("%s after %s", (text, after, expected) => expect(next(text, after)).toBe(expected));
+])("computes the next run of %s after %s", (text, after, expected) => expect(next(text, after)).toBe(expected));
 
 test.each([
   ["0 9 * * *", "2026-07-01T00:00:00Z", "Asia/Kolkata", "2026-07-01T03:30"],
@@ -34,7 +34,9 @@ test.each([
   // Daylight saving time starts during the skipped months.
   ["0 0 1 4 *", "2026-03-01T00:00:00Z", "Europe/Berlin", "2026-03-31T22:00"],
   ["59 23 30 11 *", "2026-09-30T21:59:00Z", "America/New_York", "2026-12-01T04:59"],
-])("%s after %s in %s", (text, after, zone, expected) => expect(next(text, after, zone)).toBe(expected));
+])("computes the next run of %s after %s in the time zone %s", (text, after, zone, expected) =>
+  expect(next(text, after, zone)).toBe(expected),
+);
 
 test.each(["0 0 * constructor *", "0 0 * * __proto__", "0 0 * __proto__-constructor *"])(
   "an inherited property is not the name of a month or a day: %s",

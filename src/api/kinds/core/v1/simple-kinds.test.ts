@@ -85,7 +85,7 @@ describe("ConfigMap", () => {
       ['data[a.conf]: Invalid value: "a.conf": duplicate of key present in binaryData'],
     ],
     [
-      "too much",
+      "too much data",
       (object) => (object.data.a = "ü".repeat(600 * 1024)),
       ["[]: Too long: may not be more than 1048576 bytes"],
     ],
@@ -139,7 +139,7 @@ describe("Secret", () => {
       ["data[tls.crt]: Required value", "data[tls.key]: Required value"],
     ],
     [
-      "basic auth without anything",
+      "basic auth without a username or password",
       (object) => (object.type = "kubernetes.io/basic-auth"),
       ["data[username]: Required value", "data[password]: Required value"],
     ],
@@ -156,7 +156,7 @@ describe("Secret", () => {
       ['data[.dockerconfigjson]: Invalid value: "<secret contents redacted>": invalid JSON'],
     ],
     [
-      "too much",
+      "too much data",
       (object) => (object.data.token = "AAAA".repeat(350 * 1024)),
       ["data: Too long: may not be more than 1048576 bytes"],
     ],
@@ -234,7 +234,7 @@ describe("Node", () => {
     expect(check.created((object) => (object.spec = { podCIDRs: spec.podCIDRs })).spec).toEqual(spec);
   });
 
-  test("prints its row", () => {
+  test("prints its table row", () => {
     expect(check.row(check.created())).toEqual({
       Name: "n1",
       Status: "Ready",

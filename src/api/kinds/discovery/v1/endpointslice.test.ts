@@ -44,7 +44,7 @@ test.each<readonly [string, (slice: Loose) => void, readonly string[]]>([
     ['endpoints[0].addresses[0]: Invalid value: "0.0.0.0": may not be unspecified (0.0.0.0)'],
   ],
   [
-    "a bare name",
+    "an FQDN with a single label",
     (slice) => Object.assign(slice, { addressType: "FQDN", endpoints: [{ addresses: ["localhost"] }] }),
     [
       'endpoints[0].addresses[0]: Invalid value: "localhost": should be a domain with at least two segments separated by dots',
@@ -61,7 +61,7 @@ test.each<readonly [string, (slice: Loose) => void, readonly string[]]>([
     ['ports[0].protocol: Unsupported value: "QUIC": supported values: "SCTP", "TCP", "UDP"'],
   ],
   [
-    "too many",
+    "too many endpoints",
     (slice) => (slice.endpoints = Array.from({ length: 1001 }, () => ({ addresses: ["10.0.0.1"] }))),
     ["endpoints: Too many: 1001: must have at most 1000 items"],
   ],

@@ -21,7 +21,7 @@ describe("core/v1", () => {
     count: 3,
   });
 
-  test("prints its row", () => {
+  test("prints its table row", () => {
     expect(check.create()).toEqual([]);
     expect(check.row(check.created())).toEqual({
       "Last Seen": "60s",
@@ -39,7 +39,7 @@ describe("core/v1", () => {
     expect(check.row(series)).toMatchObject({ "Last Seen": "2s", Count: 7 });
   });
 
-  test("fields", () => {
+  test("supports field selectors", () => {
     expect(events.selectableFields?.(check.created())).toMatchObject({
       "involvedObject.name": "web",
       "involvedObject.kind": "Pod",
@@ -68,7 +68,7 @@ describe("core/v1", () => {
         "action: Required value",
       ],
     ],
-  ])("is rejected with %s", (_, change, expected) => {
+  ])("validates an Event: %s", (_, change, expected) => {
     expect(check.create(change)).toEqual([...expected]);
   });
 });

@@ -5,7 +5,7 @@ test.each([
   [[5432], "a port that the image exposes", 5432],
   [[22, 443, 3000], "a port that the image exposes", 3000],
   [[], "the port that the application listens on", 8080],
-])("the advice for an image with the ports %j", (tcpPorts, which, port) => {
+])("suggests how to run an image with the ports %j", (tcpPorts, which, port) => {
   const images = [
     { repoTags: ["docker.io/library/other:1"], tcpPorts: [81] },
     { repoTags: ["docker.io/library/my_shop:latest"], tcpPorts },

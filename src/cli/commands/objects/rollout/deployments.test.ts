@@ -17,9 +17,8 @@ describe("rollout progress, with kubectl's messages", () => {
     [all, true, 'deployment "web" successfully rolled out'],
   ];
   for (const [status, done, words] of cases) {
-    test(words, () =>
-      expect(progressOf(deployment(status))).toEqual({ done, message: expect.stringContaining(words) }),
-    );
+    test(`reports "${words}"`, () =>
+      expect(progressOf(deployment(status))).toEqual({ done, message: expect.stringContaining(words) }));
   }
   test("a passed deadline fails", () => {
     const conditions = [{ type: "Progressing", status: "False", reason: "ProgressDeadlineExceeded" }];

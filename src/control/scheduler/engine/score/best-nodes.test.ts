@@ -25,7 +25,7 @@ const templates = [lonely, sociable, ofService, ofService];
 const selector = selectorFromLabels({ app: "web" });
 const spreadSelector = ({ labels }: PodTemplate) => (labels?.app === "web" ? selector : undefined);
 
-test("with many nodes the engine finds the same best node as the plain plan, while nodes and pods come and go", () => {
+test("with many nodes the engine finds the same best node as the reference implementation, while nodes and pods come and go", () => {
   const nodes = Array.from({ length: 200 }, (_, at) => nodeOf(at));
   const { cluster, snapshot, engine } = testState(nodes, [], { listers: { spreadSelector } });
   const chosen = new Set<string>();

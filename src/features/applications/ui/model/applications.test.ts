@@ -151,7 +151,7 @@ const infrastructure: Infrastructure = {
   backupRules: [],
 };
 
-describe("if its node dies, a service", () => {
+describe("the predicted effect of a node failure on a service", () => {
   const server = (name: string) => node(name, { labels: { [serverLabel]: "" } });
   const failover = { persistentVolumeClaims: [claim({ [localAnnotations.failoverAfter]: "5m" })] };
   const nfs = { persistentVolumes: [volume({ nfs: {} })] };
@@ -207,7 +207,7 @@ test.each<[string, unknown, object, Partial<Infrastructure>]>([
     withHostPath,
     { backupRules: [object("r", {}, { spec: { source: "m1:/srv", action: "Include" } })] },
   ],
-])("the last backup of %s", (_, expected, spec, changes) => {
+])("reports the last backup of %s", (_, expected, spec, changes) => {
   const volumes = volumesOf(find(web({ spec }))[0]!, { ...infrastructure, ...changes });
   expect(volumes).toMatchObject([{ users: ["web"], backup: expected }]);
 });

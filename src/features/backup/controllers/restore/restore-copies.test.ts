@@ -4,7 +4,7 @@ import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 test.each([
   ["an error is reported once, after every copy was tried", new Error("refused"), 2],
   ["a permanent error stops at the first copy", new PermanentRestoreError("too large"), 1],
-])("%s", async (_, error, count) => {
+])("when restoring from several copies, %s", async (_, error, count) => {
   const read = mock(() => Promise.reject(error));
   const copies = ["node:a", "node:b"].map((location) => ({ location, snapshotId: "1" }));
   await expect(fromAnyCopy("the objects", copies, read)).rejects.toEqual(error);

@@ -23,7 +23,7 @@ function web(...parameters: Parameters<typeof convert>) {
   };
 }
 
-describe("keys", () => {
+describe("Compose keys", () => {
   test("each key in the specification has a support level", () => {
     expect(serviceKeys.filter((key) => !Object.hasOwn(serviceTable, key))).toEqual([]);
   });
@@ -43,7 +43,7 @@ describe("keys", () => {
   ])("%s is rejected", (keys, reason) => expect(() => convert(fileOf(keys))).toThrow(reason));
 });
 
-describe("the process", () => {
+describe("a service's container", () => {
   test("escapes text that Kubernetes would expand", () => {
     expect(web(fileOf("command: ['$$(A)']")).container.args).toEqual(["$$(A)"]);
   });
@@ -61,7 +61,7 @@ describe("the process", () => {
     expect(container.livenessProbe).toBeUndefined();
   });
 
-  test("reserves nothing for a limit", () => {
+  test("sets no resource request for a limit", () => {
     expect(web(fileOf("mem_limit: 1m")).container.resources).toEqual({
       limits: { memory: "1048576" },
       requests: { memory: "0" },
@@ -86,14 +86,14 @@ describe("storage", () => {
     expect(web(fileOf("ports: ['8080:80']")).spec.strategy?.rollingUpdate?.maxUnavailable).toBe(0);
   });
 
-  test("a volume with empty options is a claim, and one of an unknown type is rejected", () => {
+  test("a volume with empty options is a PVC, and one of an unknown type is rejected", () => {
     const file = (type: string) =>
       `services: {web: {image: a, volumes: ["data:/data"]}}\nvolumes: {data: {driver_opts: {type: "${type}", o: "", device: ""}}}`;
     expect(convert(file("")).keys).toContain("PersistentVolumeClaim/data");
     expect(() => convert(file("cifs"))).toThrow("kubun mounts directories and NFS, but not cifs;");
   });
 
-  test("two volumes never become one claim", () => {
+  test("two volumes never become one PVC", () => {
     expect(() => convert(fileOf("volumes: ['a_b:/a', 'a-b:/b']", "volumes: {a_b: , a-b: }"))).toThrow(
       "would both be the claim a-b",
     );
@@ -125,7 +125,7 @@ describe("storage", () => {
     expect(podOf("  certbot: {image: a, volumes: ['./tls:/tls']}")).toMatchObject({ volumes: [{ hostPath: {} }] });
   });
 
-  test("an image's VOLUME gets a claim, unless that would hide part of another mount", () => {
+  test("an image's VOLUME gets a PVC, unless that would hide part of another mount", () => {
     const imageFacts = new Map([["web", { image: "a", volumes: ["/cache", "/db/data"], hasHealthcheck: false }]]);
     const { container } = web(fileOf("volumes: ['data:/db']", "volumes: {data: }"), { imageFacts });
     expect(container.volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(["/db", "/cache"]);
@@ -221,7 +221,7 @@ describe("routes", () => {
   test.each([
     ["a middleware of a file", { ...router, "traefik.http.routers.a.middlewares": "auth@file" }],
     ["a private entry point", { ...router, "traefik.http.routers.a.entrypoints": "vpn" }],
-    ["a rule about clients", { "traefik.http.routers.a.rule": "Host(`a.example`) && ClientIP(`10.0.0.1`)" }],
+    ["a client IP rule", { "traefik.http.routers.a.rule": "Host(`a.example`) && ClientIP(`10.0.0.1`)" }],
     [
       "a protected path beside it",
       {
@@ -230,7 +230,7 @@ describe("routes", () => {
         "traefik.http.routers.b.middlewares": "auth@file",
       },
     ],
-    ["users of Caddy", { caddy: "a.example", "caddy.reverse_proxy": "{{upstreams}}", "caddy.basicauth.jane": "x" }],
+    ["Caddy basic auth", { caddy: "a.example", "caddy.reverse_proxy": "{{upstreams}}", "caddy.basicauth.jane": "x" }],
   ])("a host with %s is not served", (_, labels) => {
     const { keys, warnings } = labelled(labels);
     expect(keys.filter((key) => key.startsWith("Ingress/"))).toEqual([]);

@@ -17,19 +17,19 @@ describe("variables", () => {
     ["${NONE:-${ALSO:-${A}}}", "a"],
   ])("%s becomes %j", (text, expected) => expect(interpolate(text, variables)).toBe(expected));
 
-  test("a required one reports its location and its reason", () => {
+  test("a missing required variable reports its location and its reason", () => {
     expect(() => load("services:\n  web:\n    image: ${TAG:?choose a version}")).toThrow(
       "compose.yaml:3: services.web.image: the required variable TAG has no value: choose a version",
     );
   });
 
-  test("one without a value gives a warning", () => {
+  test("an unset variable causes a warning", () => {
     expect(load("services: {web: {image: a$TAG}}").warnings).toEqual([
       "the variable TAG is not set, and defaults to an empty string",
     ]);
   });
 
-  test("a file has comments, quotes, several lines, and earlier values", () => {
+  test("an env file supports comments, quotes, multi-line values and references to earlier variables", () => {
     const text = `# note\nexport B=1 # note\nC='$B # x'\nD="$B\\n\n2"\nE=\${B}\${A}\nA\nNONE\n`;
     expect(Object.fromEntries(parseDotenv(".env", text, variables))).toEqual({
       B: "1",
@@ -51,7 +51,7 @@ describe("variables", () => {
 });
 
 describe("short forms", () => {
-  test("ports", () => {
+  test("are expanded for ports", () => {
     expect(parsePorts("[::1]:53:5353/udp")).toEqual([
       { host_ip: "::1", published: "53", target: 5353, protocol: "udp" },
     ]);
@@ -62,7 +62,7 @@ describe("short forms", () => {
     expect(() => parsePorts("80-82:90-91")).toThrow("differ in length");
   });
 
-  test("commands", () => {
+  test("are expanded for commands", () => {
     expect(parseCommand(String.raw`sh -c "echo \$HOME \"a b\"" 'c \d' e\ f`)).toEqual([
       "sh",
       "-c",
@@ -72,7 +72,7 @@ describe("short forms", () => {
     ]);
   });
 
-  test("volumes, sizes and health checks", () => {
+  test("are expanded for volumes, sizes and health checks", () => {
     const file = `
 services:
   web: { image: a, volumes: [data:/a, ./b:/b:ro, ~/c:/c, /d], mem_limit: 1.5g, healthcheck: { test: curl localhost } }

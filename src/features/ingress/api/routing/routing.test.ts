@@ -50,7 +50,7 @@ describe("request routing", () => {
     for (const [asked, service] of table) expect([asked, ask("h", asked)]).toEqual([asked, service]);
   });
 
-  test("a host before a wildcard, and a wildcard before any host", () => {
+  test("an exact host wins over a wildcard, and a wildcard over a catch-all", () => {
     const ask = asker(
       ingress("a/x", { rules: [rule("*.b.c", path("/", "wild")), rule("A.b.c", path("/own", "own"))] }),
       ingress("a/y", { defaultBackend: path("/", "any").backend }),

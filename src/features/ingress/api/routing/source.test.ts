@@ -38,11 +38,11 @@ async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
   return [early, calls];
 }
 
-test("after a large plan, a thousand changes lead to one call, when the pause is over", async () => {
+test("after a large routing plan, a thousand changes cause one callback once the delay has passed", async () => {
   expect(await callsAfterPlanOf(200)).toEqual([0, 1]);
 });
 
-test("a small plan is not followed by a pause, however long it took", async () => {
+test("a small routing plan causes no delay, however long it took", async () => {
   expect(await callsAfterPlanOf(10)).toEqual([1_000, 1_000]);
 });
 

@@ -22,7 +22,7 @@ function reconcile(claims: readonly HostClaim[], uses: readonly HostUse[], nowMs
 
 const ownersIn = (claims: readonly HostClaim[]) => claims.map(({ spec }) => `${spec.host} ${spec.namespace}`);
 
-test("the oldest object gives a host to its namespace, if that exists", () => {
+test("a host is assigned to the namespace of its oldest object, if the namespace exists", () => {
   const claims = reconcile([], [use("a.test", "late", 2_000), use("a.test", "early", 1_000), use("b.test", "gone")]);
   expect(ownersIn(claims)).toEqual(["a.test early"]);
   expect(claims[0]!.metadata.ownerReferences).toMatchObject([{ kind: "Namespace", name: "early" }]);

@@ -49,7 +49,7 @@ function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Par
 }
 
 describe("a certificate is issued", () => {
-  test("for a host without one, by the ACME server if there is one", () => {
+  test("for a host that has none, through ACME if it is configured", () => {
     expect(needs([implicit("a.test")])).toEqual(["a.test cluster"]);
     expect(needs([implicit("a.test")], undefined, { hasAcme: true })).toEqual(["a.test acme"]);
     expect(needs([named("*.a.test")], undefined, { hasAcme: true })).toEqual(["*.a.test acme"]);

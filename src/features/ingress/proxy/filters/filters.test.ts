@@ -72,7 +72,7 @@ test("headers are set, added and removed, except for framing headers", () => {
   ]);
 });
 
-test("each backend gets its share", () => {
+test("traffic is split among backends by weight", () => {
   const float = mulberry32(1);
   const weights = { a: 7, b: 0, c: 3 };
   const backends = Object.entries(weights).map(([service, weight]) => ({ namespace: "n", service, port: 80, weight }));

@@ -14,7 +14,7 @@ const record = (target: string): RequestRecord => ({
   durationMs: 1.234,
 });
 
-test("a line is JSON, and has no query", async () => {
+test("an access log line is JSON, and omits the query string", async () => {
   const lines: string[] = [];
   const log = new AccessLog(createFakeWorld(), {
     write: async (more) => void lines.push(...more),

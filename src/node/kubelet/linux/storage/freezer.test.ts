@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(noRoot))("a copy of a volume that is being written", (
     expect(fs.statSync(path).ctimeMs).toBeGreaterThan(ctimeMs);
   });
 
-  test("fails if the writer is in no pod, and leaves nothing", async () => {
+  test("fails if the writer is in no pod, and leaves nothing behind", async () => {
     const { directory, copy } = await startWriter("write", { isInPod: false });
     const failure = await copy().catch((error: unknown) => error);
     expect(failure).toBeInstanceOf(InconsistentCopyError);

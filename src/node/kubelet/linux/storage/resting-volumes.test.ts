@@ -49,7 +49,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
       fs.writeFileSync(join(from, "sub/brief"), "");
       fs.unlinkSync(join(from, "sub/brief"));
     },
-    "the loss of the folder": (from) => fs.rmSync(from, { recursive: true }),
+    "the loss of the directory": (from) => fs.rmSync(from, { recursive: true }),
   };
   test.each(Object.keys(changes))("is no longer at rest after %s", async (name) => {
     const { from, to, changedBeforeMs } = await newVolume();

@@ -101,7 +101,7 @@ describe("isolation", () => {
     expect(rest.match(/^ +\d+ /gm)?.length).toBeLessThanOrEqual(2);
   });
 
-  check("host devices cannot be reached, even by making a node", async ({ harness, output }) => {
+  check("host devices cannot be reached, even by creating a device node", async ({ harness, output }) => {
     const [major, minor] = hostDisk();
     const places = ["/tmp/disk", "/dev/disk", "/dev/shm/disk", "/volume/disk"];
     const script = places.map((path) => `mknod ${path} b ${major} ${minor} && head -c 1 ${path}`).join("; ");
@@ -119,7 +119,7 @@ describe("isolation", () => {
   });
 
   check(
-    "mounts go where links of the image lead, also if that is missing",
+    "mounts follow the image's symlinks, even if the target is missing",
     async ({ output }, { runtime, directory }) => {
       const root = join(directory, "linked");
       const script = `cp -a ${directory}/busybox-root ${root} && mkdir ${root}/var && ln -s /run ${root}/var/run &&
@@ -138,7 +138,7 @@ describe("isolation", () => {
     },
   );
 
-  check("a device that is given can be used, as who it is given to", async ({ output }) => {
+  check("an assigned device is usable by the container's user", async ({ output }) => {
     const text = await output({
       command: [
         "sh",
@@ -155,7 +155,7 @@ describe("isolation", () => {
   });
 
   check(
-    "a device can have a path outside of /dev, where the container's own nodes stay useless",
+    "a device can have a path outside of /dev, where the container's own device nodes remain unusable",
     async ({ output }) => {
       const text = await output({
         command: [
@@ -169,7 +169,7 @@ describe("isolation", () => {
     },
   );
 
-  check("hooks of the host prepare its files before it starts", async ({ harness, output, run }) => {
+  check("host hooks prepare a container's files before it starts", async ({ harness, output, run }) => {
     const source = join(harness.directory, "given");
     mkdirSync(source);
     writeFileSync(join(source, "library"), "");
@@ -189,7 +189,7 @@ describe("isolation", () => {
     expect(await startFailure(failing)).toBe("hook /bin/sh failed with code 3: no such device");
   });
 
-  check("masked paths are empty, read-only paths refuse", async ({ output }) => {
+  check("masked paths are empty, read-only paths reject writes", async ({ output }) => {
     const script = "cat /proc/keys /proc/timer_list | wc -c; ls /proc/acpi | wc -l; echo 1 > /proc/sys/kernel/panic";
     const text = await output({ command: ["sh", "-c", script] });
     expect(text).toMatch(/^0\n0\n.*Read-only file system/);
@@ -215,7 +215,7 @@ describe("isolation", () => {
     expect(text).toMatch(/kmsg: Operation not permitted\n1\n$/);
   });
 
-  check("no descriptor of ours is a way out through the working directory", async ({ harness, runtime, sandbox }) => {
+  check("the working directory cannot escape through a leaked descriptor", async ({ harness, runtime, sandbox }) => {
     const { id } = await sandbox();
     for (let fd = 3; fd < 24; fd++) {
       const config = containerConfig(harness, `fd${fd}`, { command: ["pwd"], workingDirectory: `/proc/self/fd/${fd}` });
@@ -226,7 +226,7 @@ describe("isolation", () => {
     }
   });
 
-  check("a command that is missing ends with 127, one that cannot be executed with 126", async ({ sandbox }, it) => {
+  check("a command that is missing exits with 127, one that cannot be executed with 126", async ({ sandbox }, it) => {
     const { id } = await sandbox();
     const exitCodes: Record<string, number> = {};
     for (const command of ["missing", "/missing", "/etc/passwd", "/etc"]) {
@@ -239,7 +239,7 @@ describe("isolation", () => {
     expect(exitCodes).toEqual({ missing: 127, "/missing": 127, "/etc/passwd": 126, "/etc": 126 });
   });
 
-  check("a process has no open files but its three", async ({ output }) => {
+  check("a process inherits only stdin, stdout and stderr", async ({ output }) => {
     expect((await output({ command: ["ls", "/proc/self/fd"] })).trim().split("\n")).toEqual(["0", "1", "2", "3"]);
   });
 
@@ -271,7 +271,7 @@ describe("isolation", () => {
   });
 
   check(
-    "in a shared PID namespace neighbours are visible, the agent's own process is closed",
+    "in a shared PID namespace neighbors are visible, the agent's own process is closed",
     async ({ sandbox, run, runtime }) => {
       const { id } = await sandbox({ shareProcessNamespace: true });
       await run({ name: "other", command: ["sleep", "4321"] }, id);
@@ -325,7 +325,7 @@ describe("isolation", () => {
     expect(text).toMatch(/ \/sys sysfs rw/);
   });
 
-  check("host network, PID and IPC namespaces when asked for", async ({ sandbox, run, runtime }) => {
+  check("the host's network, PID and IPC namespaces are shared on request", async ({ sandbox, run, runtime }) => {
     const { id } = await sandbox({ hostNetwork: true, hostPid: true, hostIpc: true });
     const { containerId } = await run({ command: ["sleep", "1000"] }, id);
     const text = await execText(runtime, containerId, "for n in net ipc uts pid; do readlink /proc/self/ns/$n; done");
@@ -339,7 +339,7 @@ describe("isolation", () => {
   });
 });
 
-describe("a sandbox with users of its own", () => {
+describe("a sandbox with a user namespace", () => {
   const firstId = (runtime: Runtime, containerId: string) =>
     execText(runtime, containerId, "cat /proc/1/uid_map /proc/1/gid_map | tr -s ' '");
 
@@ -360,7 +360,7 @@ describe("a sandbox with users of its own", () => {
     expect(await firstId(runtime, containerId)).toMatch(/^( 0 1[89]\d{8} 65536\n){2}$/);
   });
 
-  check("privileges end at its borders", async ({ runtime, sandbox, run }) => {
+  check("has no privileges outside its user namespace", async ({ runtime, sandbox, run }) => {
     const { id } = await sandbox({ hostUsers: false });
     const security = { addCapabilities: ["SYS_ADMIN", "SYS_TIME", "SYS_MODULE", "DAC_READ_SEARCH"] };
     const { containerId } = await run({ command: ["sleep", "1000"], security }, id);
@@ -373,7 +373,7 @@ describe("a sandbox with users of its own", () => {
     ]);
   });
 
-  check("two of them share no user; exec runs as the container's user, with a terminal", async (context) => {
+  check("two sandboxes share no host UID; exec runs as the container's user, with a terminal", async (context) => {
     const { runtime, sandbox, run } = context;
     const ids = await Promise.all(
       [0, 1].map(async () => {
@@ -447,7 +447,7 @@ describe("resources", () => {
     !existsSync("/proc/keys") && "this kernel has no keyrings",
   );
 
-  check("oom_score_adj, file limit, umask", async ({ output }) => {
+  check("oom_score_adj, the open file limit and the umask are set", async ({ output }) => {
     const text = await output({ command: ["sh", "-c", "cat /proc/self/oom_score_adj; umask; ulimit -c"] });
     expect(text).toBe("1000\n0022\n0\n");
   });
@@ -594,7 +594,7 @@ describe("recovery", () => {
     expect(await runtime.listSandboxes()).toEqual([]);
   });
 
-  test.skipIf(!canRun)("destroying leaves no process, mount, group or file", async () => {
+  test.skipIf(!canRun)("destroying leaves no process, mount, cgroup or file", async () => {
     const own = await createOwnHarness();
     const context = new Context({ ...own, image: testImage });
     const { containerId } = await context.run({ command: ["sleep", "54321"] });
@@ -617,7 +617,7 @@ describe("recovery", () => {
   test.skipIf(
     !canRun ||
       cannotRun(!existsSync("/sys/fs/cgroup/unified/cgroup.procs") && "this machine has no /sys/fs/cgroup/unified"),
-  )("a unified control group: join, signal, remove", async () => {
+  )("a cgroup v2 group can be joined, signaled and removed", async () => {
     const layout = { version: 2, mounts: { unified: "/sys/fs/cgroup/unified" } } as const;
     const path = `kubun-test-${process.pid}/pod/container`;
     createCgroup(layout, path);

@@ -208,7 +208,7 @@ describe("without agent and shim", () => {
 });
 
 describe("one pod does not disturb another", () => {
-  check("a killed pause process takes its sandbox along, and says so", async ({ runtime, run }) => {
+  check("killing the pause process stops its sandbox, and is reported", async ({ runtime, run }) => {
     const victim = await run();
     const other = await run();
     await kill(readJsonFile(pauseRecordPath(paths, victim.id)));
@@ -217,7 +217,7 @@ describe("one pod does not disturb another", () => {
     expect((await containerStatus(runtime, other.containerId)).state).toBe("running");
   });
 
-  check("a killed monitor takes only its container along", async ({ runtime, run }) => {
+  check("killing a monitor stops only its container", async ({ runtime, run }) => {
     const { id, containerId } = await run();
     const other = await run({ name: "other" }, id);
     const process = identifyProcess(pidOf(containerId));
@@ -227,12 +227,12 @@ describe("one pod does not disturb another", () => {
     expect((await containerStatus(runtime, other.containerId)).state).toBe("running");
   });
 
-  check("groups that a privileged container has made end with it", async ({ output }) => {
+  check("cgroups that a privileged container created are removed with it", async ({ output }) => {
     const script = "cd /sys/fs/cgroup; cd pids 2>/dev/null; mkdir -p own/inner && echo made";
     expect(await output({ command: ["sh", "-c", script], security: { privileged: true } })).toBe("made\n");
   });
 
-  check("while pods flood their logs, another one starts and is heard", async ({ run, output }) => {
+  check("while pods flood their logs, another pod starts and its output is logged", async ({ run, output }) => {
     for (let index = 0; index < 3; index++) await run({ command: ["yes"] });
     expect(await output({ command: ["echo", "heard"] })).toBe("heard\n");
   });
@@ -322,7 +322,7 @@ describe("the shim is replaced, and containers keep running,", () => {
     });
   });
 
-  check("but not for an agent like the last one, or for a deleted socket", async ({ runtime, run }) => {
+  check("but not for an agent with the same binary, or for a deleted socket", async ({ runtime, run }) => {
     const { id } = await run();
     const before = shim();
     await runtime.close();

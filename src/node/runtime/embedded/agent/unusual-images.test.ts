@@ -137,7 +137,7 @@ check(
   !existsSync("/dev/net/tun") && "this machine has no /dev/net/tun",
 );
 
-check("with the network of the node, a container has its name everywhere", async ({ runtime, run, sandbox }) => {
+check("with hostNetwork, a container sees the node's hostname everywhere", async ({ runtime, run, sandbox }) => {
   const { id } = await sandbox({ hostNetwork: true });
   const { containerId } = await run({}, id);
   const command = shell("hostname; cat /etc/hostname; tr '\\0' '\\n' </proc/1/environ | sed -n s/^HOSTNAME=//p");

@@ -73,7 +73,7 @@ describe("ports", () => {
       ["spec.containers[0].ports[0].containerPort: Required value"],
     ],
     [
-      "too high",
+      "a port number that is too high",
       (spec) => (spec.containers[0].ports[0].containerPort = 70000),
       ["spec.containers[0].ports[0].containerPort: Invalid value: 70000: must be between 1 and 65535, inclusive"],
     ],
@@ -161,7 +161,7 @@ describe("environment", () => {
       ],
     ],
     [
-      "a divisor that does not divide",
+      "an invalid divisor",
       env({ name: "A", valueFrom: { resourceFieldRef: { resource: "limits.cpu", divisor: "1Ki" } } }),
       [
         `${path}.valueFrom.resourceFieldRef.divisor: Invalid value: "limits.cpu": only divisor's values 1m and 1 are supported with the cpu resource`,
@@ -185,7 +185,7 @@ describe("resources", () => {
       [`${path}.requests: Invalid value: "2": must be less than or equal to cpu limit of 1`],
     ],
     [
-      "no resource",
+      "an unknown resource name",
       resources({ requests: { gpu: "1" } }),
       [
         `${path}.requests[gpu]: Invalid value: "gpu": must be a standard resource type or fully qualified`,
@@ -198,7 +198,7 @@ describe("resources", () => {
       [`${path}.requests[cpu]: Invalid value: "-1": must be greater than or equal to 0`],
     ],
     [
-      "no number",
+      "a non-numeric quantity",
       resources({ requests: { cpu: "much" } }),
       [
         `${path}.requests[cpu]: Invalid value: "much": quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'`,

@@ -144,7 +144,7 @@ test.each<[string, string, Given]>([
     "Completed",
     { meta: { deletionTimestamp: ago(0) }, spec: one, status: { phase: "Succeeded", containerStatuses: [done] } },
   ],
-])("%s %s", (ready, status, given) => {
+])("shows READY %s and STATUS %s", (ready, status, given) => {
   expect(podSummary(pod(given))).toMatchObject({ ready, status });
 });
 
@@ -175,7 +175,7 @@ test("shows the time of the last restart; ignores restarts of init containers af
   expect(check.row(pod({}))["Restarts"]).toBe("0");
 });
 
-test("the whole row", () => {
+test("prints every column of a pod's table row", () => {
   const object = pod({
     spec: { nodeName: "n1", readinessGates: [{ conditionType: "a/b" }, { conditionType: "c/d" }] },
     status: {

@@ -166,7 +166,7 @@ describe("QoS class", () => {
     ["Burstable", [{ requests: { cpu: "1" } }]],
     ["Burstable", [{ ...full, requests: { cpu: "500m", memory: "1Gi" } }]],
     ["Burstable", [{ limits: { cpu: "1" }, requests: { cpu: "1" } }]],
-  ])("%s", (expected, resources) => expect(of(...resources)).toBe(expected));
+  ])("is %s for the matching requests and limits", (expected, resources) => expect(of(...resources)).toBe(expected));
 });
 
 test("a new pod with scheduling gates gets the SchedulingGated condition", () => {
@@ -199,6 +199,6 @@ test.each([
     undefined,
     0,
   ],
-])("the grace period of a pod that is %s", (_, pod, requested, seconds) => {
+])("computes the deletion grace period of a pod that is %s", (_, pod, requested, seconds) => {
   expect(pods.deletionGraceSeconds?.({ metadata: {}, ...pod }, requested)).toBe(seconds);
 });

@@ -249,13 +249,13 @@ const spec = (): Loose => ({
   ],
 });
 
-test("a pod with all fields", () => {
+test("accepts a pod with all fields", () => {
   const check = new KindCheck(pods, { metadata: { name: "web", namespace: "default" }, spec: spec() });
   expect(check.create()).toEqual([]);
   expect(check.update(() => {})).toEqual([]);
 });
 
-test("a pod with access to the host, such as a network agent", () => {
+test("accepts a pod with access to the host, such as a network agent", () => {
   const check = new KindCheck(pods, {
     metadata: { name: "agent", namespace: "kube-system" },
     spec: {
@@ -279,7 +279,7 @@ test("a pod with access to the host, such as a network agent", () => {
   expect(check.create()).toEqual([]);
 });
 
-test("a template with all fields", () => {
+test("accepts a template with all fields", () => {
   const template = { metadata: { labels: { app: "web" } }, spec: { ...spec(), activeDeadlineSeconds: undefined } };
   const check = new KindCheck(deployments, {
     metadata: { name: "web", namespace: "default" },
@@ -288,7 +288,7 @@ test("a template with all fields", () => {
   expect(check.create()).toEqual([]);
 });
 
-test("a Windows pod", () => {
+test("accepts a Windows pod", () => {
   const check = new KindCheck(pods, {
     metadata: { name: "win", namespace: "default" },
     spec: {

@@ -85,7 +85,7 @@ test.each<Case>([
       'metadata.annotations[kubernetes.io/config.mirror]: Invalid value: "x": must set spec.nodeName if mirror pod annotation is set',
     ],
   ],
-])("an update of %s", (_, change, expected) => {
+])("validates a pod update: %s", (_, change, expected) => {
   expect(check.update((pod) => change(pod.spec, pod))).toEqual([...expected]);
 });
 
@@ -132,7 +132,7 @@ describe("scheduling rules of a gated pod can become stricter", () => {
         `${path}[0]: Invalid value: {"matchExpressions":[{"key":"z","operator":"Exists"}]}: only additions are allowed (no mutations or deletions)`,
       ],
     ],
-  ])("%s", (_, change, expected) => {
+  ])("validates an update with %s", (_, change, expected) => {
     expect(check.update((pod) => change(pod.spec, pod), gated)).toEqual([...expected]);
   });
 });
@@ -162,7 +162,7 @@ describe("status", () => {
       failed,
       ["status.containerStatuses[0].state: Forbidden: may not be transitioned to non-terminated state"],
     ],
-  ])("with restartPolicy %s, whether %j can change back to running", (policy, before, expected) => {
+  ])("with restartPolicy %s, validates a transition from %j back to running", (policy, before, expected) => {
     expect(check.statusUpdate(setState, podThat(policy, before))).toEqual(expected);
   });
 
@@ -218,7 +218,7 @@ describe("status", () => {
         "status.nominatedNodeName: Invalid value: \"N\": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')",
       ],
     ],
-  ])("addresses: %s", (_, change, expected) => {
+  ])("validates a status update with %s", (_, change, expected) => {
     expect(check.statusUpdate((pod) => change(pod.spec, pod))).toEqual([...expected]);
   });
 });

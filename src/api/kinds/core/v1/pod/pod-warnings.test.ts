@@ -40,7 +40,7 @@ test.each<readonly [string, (pod: Loose) => void, readonly string[]]>([
     (pod) => (pod.spec.nodeSelector = { "beta.kubernetes.io/os": "linux" }),
     ['spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use "kubernetes.io/os" instead'],
   ],
-])("of %s", (_, change, expected) => {
+])("returns the expected warnings for %s", (_, change, expected) => {
   expect(pods.warnings?.(check.created(change), undefined)).toEqual([...expected]);
 });
 

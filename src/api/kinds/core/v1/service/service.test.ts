@@ -37,7 +37,7 @@ test("ports and source ranges cannot multiply into millions of rules on each nod
 });
 
 describe("defaults", () => {
-  test("of a simple service", () => {
+  test("are set for a simple service", () => {
     expect(check.create()).toEqual([]);
     expect(check.created()).toMatchObject({
       spec: {
@@ -50,7 +50,7 @@ describe("defaults", () => {
     });
     expect(check.created().spec.externalTrafficPolicy).toBeUndefined();
   });
-  test("of a load balancer with affinity", () => {
+  test("are set for a load balancer with affinity", () => {
     const { spec } = check.created((service) =>
       Object.assign(service.spec, { type: "LoadBalancer", sessionAffinity: "ClientIP" }),
     );
@@ -60,13 +60,13 @@ describe("defaults", () => {
       sessionAffinityConfig: { clientIP: { timeoutSeconds: 10800 } },
     });
   });
-  test("of an ExternalName service", () => {
+  test("are set for an ExternalName service", () => {
     const { spec } = check.created((service) => (service.spec = { type: "ExternalName", externalName: "example.com" }));
     expect(spec).toEqual({ type: "ExternalName", externalName: "example.com", sessionAffinity: "None" });
   });
 });
 
-describe("errors at creation", () => {
+describe("validation on create", () => {
   test.each<Case>([
     ["no ports", (spec) => (spec.ports = []), ["spec.ports: Required value"]],
     ["headless without ports is fine", (spec) => Object.assign(spec, { ports: [], clusterIP: "None" }), []],
@@ -182,7 +182,7 @@ describe("errors at creation", () => {
         'spec.trafficDistribution: Unsupported value: "Far": supported values: "PreferClose", "PreferSameNode", "PreferSameZone"',
       ],
     ],
-  ])("%s", (_, change, expected) => {
+  ])("returns the expected errors: %s", (_, change, expected) => {
     expect(check.create((service) => change(service.spec, service))).toEqual([...expected]);
   });
 });
@@ -278,7 +278,7 @@ describe("columns", () => {
     change(service);
     return check.row(service);
   };
-  test("of each type", () => {
+  test("are printed for each Service type", () => {
     expect(row("ClusterIP")).toEqual({
       Name: "web",
       Type: "ClusterIP",

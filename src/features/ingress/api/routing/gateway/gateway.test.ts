@@ -110,14 +110,14 @@ describe("listeners", () => {
       [{ ...http, allowedRoutes: { kinds: [{ kind: "TCPRoute" }] } }],
       [["Programmed=False:Invalid", "ResolvedRefs=False:InvalidRouteKinds"]],
     ],
-    ["no certificate, so the cluster gets them", [{ ...https, tls: {} }], [[]]],
+    ["no certificateRefs, so the cluster issues certificates", [{ ...https, tls: {} }], [[]]],
     [
       "the certificate of another namespace",
       [{ ...https, tls: { certificateRefs: [{ name: "s", namespace: "b" }] } }],
       [["Programmed=False:Invalid", "ResolvedRefs=False:RefNotPermitted"]],
     ],
   ];
-  test.each(cases)("%s", (_, listeners, expected) => {
+  test.each(cases)("report the expected status for %s", (_, listeners, expected) => {
     const userOfPort = (port: number) => (port === 6443 ? "the cluster" : undefined);
     const { gateways } = plan({ gateways: [gateway("a/g", ...listeners)] }, { userOfPort });
     expect(gateways[0]!.listeners.map(({ plannedConditions }) => brief(plannedConditions))).toEqual(
@@ -154,7 +154,7 @@ describe("route attachment", () => {
       ["Accepted=False:NoMatchingListenerHostname"],
     ],
   ];
-  test.each(cases)("%s", (_, listener, parent, expected) => {
+  test.each(cases)("is decided for a route %s", (_, listener, parent, expected) => {
     const parentRefs = [{ name: "g", namespace: "a", ...parent }];
     const found = plan({
       gateways: [gateway("a/g", listener)],
@@ -202,7 +202,7 @@ describe("references to Services", () => {
     ["in another namespace", toB, [elsewhere], ["ResolvedRefs=False:RefNotPermitted"]],
     ["in another namespace, with a grant", toB, [grant], []],
   ];
-  test.each(cases)("%s", (_, reference, grants, expected) => {
+  test.each(cases)("are checked for a backend %s", (_, reference, grants, expected) => {
     const httpRoutes = [route("a/r", { rules: [{ backendRefs: [reference] }] })];
     const found = plan({ gateways: [gateway("a/g")], httpRoutes, grants: [...grants] });
     expect(ofRoute(found)).toEqual([expected as string[]]);
@@ -384,7 +384,7 @@ describe("an HTTPS listener without certificateRefs", () => {
   const secretsOf = ({ ports }: GatewayPlan) =>
     [...ports.values()].flatMap(({ certificates }) => certificates.map((each) => `${each.namespace}/${each.secret}`));
 
-  test("gets one for each host of its routes, which the nodes may read", () => {
+  test("gets a certificate for each host of its routes, which the nodes may read", () => {
     const httpRoutes = [route("a/r", { hostnames: ["a.test", "*.b.test"] }), route("a/s", {})];
     const found = plan({ gateways: [gateway("a/g", https)], httpRoutes });
     expect(secretsOf(found)).toEqual(["a/a.test-kubun-tls", "a/b.test-wildcard-kubun-tls"]);
@@ -401,7 +401,7 @@ describe("an HTTPS listener without certificateRefs", () => {
     expect(mayRead("a/a.test-kubun-tls", http)).toBe(false);
   });
 
-  test("gets none for another namespace's host, even with a dedicated address", () => {
+  test("gets no certificate for another namespace's host, even with a dedicated address", () => {
     const thief = { ...gateway("b/g", https), metadata: { ...metadata("b/g"), uid: "b" } };
     const wanted = ownService(thief, undefined);
     const services = collection({ ...wanted, spec: { ...wanted.spec, ports: [{ port: 443, nodePort: 30_443 }] } });

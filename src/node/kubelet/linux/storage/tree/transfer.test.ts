@@ -141,7 +141,7 @@ describe("a transfer", () => {
     },
   );
 
-  test("sends only the blocks that have changed, and keeps holes, also across parts", async () => {
+  test("sends only the blocks that have changed, and keeps holes, even across parts", async () => {
     const { folder, from, to, pass } = setUp();
     const fd = fs.openSync(join(from, "table"), "w");
     fs.writeSync(fd, Buffer.alloc(16 * blockBytes, 1));
