@@ -29,7 +29,7 @@ const recordings = text
   .split("\n")
   .map((line) => JSON.parse(line) as Recording);
 
-test.each(recordings.map((each, at) => [at + 1, each] as const))("line %i", (_line, recording) => {
+test.each(recordings.map((each, at) => [at + 1, each] as const))("matches recorded case %i", (_line, recording) => {
   const { node, slices, allocated = [], claims, then } = recording;
   const others = allocated.map((each, at): ResourceClaim => {
     return { ...testClaim(`other-${at}`), status: { allocation: { devices: { results: [each] } } } };

@@ -49,14 +49,17 @@ const recordings = text
   .split("\n")
   .map((line) => JSON.parse(line) as Recording);
 
-test.each(recordings.map((each) => [each.name, each] as const))("%s", (_name, { apiVersion, kind, steps }) => {
-  let live: KubeObject = { apiVersion, kind, metadata: {} };
-  for (const [index, step] of steps.entries()) {
-    const { outcome, next } = take(live, step);
-    expect({ step: index + 1, ...outcome }).toEqual({ step: index + 1, ...step.then });
-    live = next;
-  }
-});
+test.each(recordings.map((each) => [each.name, each] as const))(
+  "server-side apply matches the recording: %s",
+  (_name, { apiVersion, kind, steps }) => {
+    let live: KubeObject = { apiVersion, kind, metadata: {} };
+    for (const [index, step] of steps.entries()) {
+      const { outcome, next } = take(live, step);
+      expect({ step: index + 1, ...outcome }).toEqual({ step: index + 1, ...step.then });
+      live = next;
+    }
+  },
+);
 
 function take(live: KubeObject, step: Step): { readonly outcome: Outcome; readonly next: KubeObject } {
   const [group, version] = live.apiVersion!.includes("/") ? live.apiVersion!.split("/") : ["", live.apiVersion];

@@ -47,7 +47,7 @@ describe("a newer version is refused", () => {
     ["state.json", readState],
     ["10.42.0.5", (folder) => new AddressPool(folder, [cidrOf("10.42.0.0/24")]).load()],
     ["records/image.json", loadImages],
-  ])("in %s, and the file stays", (name, read) => {
+  ])("in %s, and the file is unchanged", (name, read) => {
     const folder = testFolder();
     const path = join(folder, name);
     mkdirSync(join(folder, "records"));
@@ -75,17 +75,17 @@ test("a data directory from before release 0.1.0 is refused, and left untouched"
   expect([readdirSync(dataDir), readFileSync(path, "utf8")]).toEqual([["node.json"], text]);
 });
 
-describe("a program can take over", () => {
+describe("a new binary is compatible", () => {
   const same = { kubun: "9", commit: "", kubernetes: kubernetesVersion, formats };
   const withLog = (writes: number, readsMin: number, readsMax: number) =>
     versionIncompatibility({ ...same, formats: { ...formats, raftLog: { writes, readsMin, readsMax } } });
 
-  test("if it only learns to read a format, or brings a new one", () => {
+  test("if it only learns to read a format, or adds a new format", () => {
     expect(withLog(1, 1, 2)).toBeUndefined();
     expect(versionIncompatibility({ ...same, formats: { ...formats, other: formats.backup } })).toBeUndefined();
   });
 
-  test("unless one of the two cannot read the other", () => {
+  test("unless either binary cannot read the other's formats", () => {
     expect(withLog(2, 1, 2)).toStartWith("the running binary cannot read raftLog version 2");
     expect(withLog(2, 2, 2)).toStartWith("the new binary cannot read raftLog version 1");
   });

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateTypes } from "#scripts/upstream/types.ts";
 
-test("src/api/types follows from the type data", () => {
+test("src/api/types is up to date with the type data", () => {
   const dir = join(import.meta.dir, "../src/api/types");
   const generated = generateTypes();
   expect([...generated.keys()].toSorted()).toEqual(readdirSync(dir).toSorted());

@@ -471,8 +471,8 @@ interface SourceFile {
 const sources = await readSources();
 const production = sources.filter((file) => !isTest(file.path) && file.path.startsWith("src/"));
 
-describe("tidy", () => {
-  test("the layer table has all folders of src, and its rows only name rows above them", () => {
+describe("repository conventions", () => {
+  test("the layer table has all directories of src, and its rows only name rows above them", () => {
     expect(production.filter((file) => !file.folder).map((file) => file.path)).toEqual([]);
     const folders = Object.keys(layers);
     const upwards = folders.flatMap((folder, row) =>
@@ -496,7 +496,7 @@ describe("tidy", () => {
     expect(removing.map(({ path }) => path).filter((path) => !withOwnTrees.includes(path))).toEqual([]);
   });
 
-  test("folders import only what the layer table allows", () => {
+  test("directories import only what the layer table allows", () => {
     const wrong: string[] = [];
     for (const file of production) {
       const layer = hostOf(file.path) ?? file.folder;
@@ -520,7 +520,7 @@ describe("tidy", () => {
     expect(wrongImports(production, (target, { path }) => !goesDown(path, target))).toEqual([]);
   });
 
-  test("features import each other without cycles, and only code that can run in the same place", () => {
+  test("features import each other without cycles, and only code that can run in the same environment", () => {
     const names = Object.keys(features);
     const upwards = names.filter((name, row) => features[name]!.some((each) => !names.slice(0, row).includes(each)));
     expect(upwards).toEqual([]);
@@ -536,7 +536,7 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("other folders are only imported through index.ts, io.ts, entry.ts, public.ts or generated types", () => {
+  test("other directories are only imported through index.ts, io.ts, entry.ts, public.ts or generated types", () => {
     const publicFiles = /\/(index|io|entry|public)\.ts$|^src\/api\/types\//;
     const wrong = wrongImports(production, (target, { folder }) => {
       // Other tests restrict who may import a feature.
@@ -546,7 +546,7 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("imports from other folders are subpath imports, and no relative import climbs three levels", () => {
+  test("imports from other directories are subpath imports, and no relative import climbs three levels", () => {
     const wrong = production.flatMap(({ path, folder, text }) =>
       specifiersOf(text)
         .filter((specifier) => specifier.startsWith(".") && resolveImport(path, specifier).startsWith("src/"))
@@ -569,7 +569,7 @@ describe("tidy", () => {
     expect(circlesIn(new Map(production.map(({ path, imports }) => [path, imports])))).toEqual([]);
   });
 
-  test("the folders of src/app import only those that come before them", () => {
+  test("the directories of src/app import only those that come before them", () => {
     const rankOf = (path: string): number => {
       const [folder = "", ...below] = path.split("/").slice(2);
       return below.length === 0 ? appFolders.length : appFolders.indexOf(folder);
@@ -603,7 +603,7 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("lasting state is written through lib/base/os/files.ts", () => {
+  test("persistent state is written through lib/base/os/files.ts", () => {
     const globs = Object.values(filesWithRawWrites).flatMap((patterns) => patterns.map((each) => new Glob(each)));
     const functions =
       /\b(?:(?:writeFile|appendFile|copyFile|cp|rename|link|fsync|fdatasync)(?:Sync)?|createWriteStream)\b/;
@@ -674,7 +674,7 @@ describe("tidy", () => {
     expect(sources.filter((file) => pattern.test(stripComments(file.text))).map((file) => file.path)).toEqual([]);
   });
 
-  test("no literal is spread into another, which would hide misspelt fields from the compiler", () => {
+  test("no literal is spread into another, which would hide misspelled fields from the compiler", () => {
     const pattern = /\.\.\.\{\s*[\w.]/;
     expect(sources.filter((file) => pattern.test(stripComments(file.text))).map((file) => file.path)).toEqual([]);
   });
@@ -728,7 +728,7 @@ describe("tidy", () => {
     expect(missing).toEqual([]);
   });
 
-  test("every folder of src has a README", async () => {
+  test("every directory of src has a README", async () => {
     const missing: string[] = [];
     for (const folder of [...Object.keys(layers), ...Object.keys(features).map((name) => `features/${name}`)]) {
       if (!(await Bun.file(`src/${folder}/README.md`).exists())) missing.push(folder);

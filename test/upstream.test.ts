@@ -78,7 +78,7 @@ const absentRights: Notes = {
 
 const without = (notes: Notes, names: readonly string[]) => names.filter((name) => !Object.hasOwn(notes, name));
 
-test("the facts are those of the release that is served", () => {
+test("the recorded upstream data matches the served Kubernetes release", () => {
   expect(upstream.source).toContain(`Kubernetes ${kubernetesTag}.`);
 });
 

@@ -82,7 +82,7 @@ const deleting = (own: NodePool): NodePool => ({
   metadata: { ...own.metadata, deletionTimestamp: formatTime(startMs) },
 });
 
-describe("a pool halts", () => {
+describe("a node pool", () => {
   test.each([
     [1, 1],
     [2, 2],
@@ -91,7 +91,7 @@ describe("a pool halts", () => {
     [2, 4],
     [10, 20],
     [20, 20],
-  ])("when %i of its %i nodes are not ready", (unready, total) => {
+  ])("halts when %i of its %i nodes are not ready", (unready, total) => {
     const site = Site.withLost(unready, total, { minNodes: total }).run(12);
     expect(site.log).toEqual([]);
     expect(site.messageOf("Halted")).toStartWith(`${unready} of the ${total} nodes of the pool`);
@@ -101,32 +101,32 @@ describe("a pool halts", () => {
     [1, 2],
     [2, 5],
     [9, 20],
-  ])("not when %i of its %i nodes are not ready", (unready, total) => {
+  ])("does not halt when %i of its %i nodes are not ready", (unready, total) => {
     const site = Site.withLost(unready, total).run(1);
     expect([site.deleted, site.messageOf("Halted")]).toEqual([["m0"], undefined]);
   });
 
-  test("when a large share of the cluster is not ready", () => {
+  test("halts when a large share of the cluster is not ready", () => {
     const others = (count: number) => namesOf("other", count).map((name) => lost(name));
     expect(Site.withLost(1, 3, {}, others(2)).run(1).deleted).toEqual(["m0"]);
     const site = Site.withLost(1, 3, {}, others(3)).run(3);
     expect([site.deleted, site.messageOf("Halted")]).toEqual([[], "4 of the 6 nodes of the cluster are not ready"]);
   });
 
-  test("and keeps its idle nodes, too, even if it is deleted", () => {
+  test("keeps its idle nodes while halted, even if it is deleted", () => {
     const site = Site.withLost(2, 3);
     site.pool = deleting(site.pool);
     expect(site.run(20).deleted).toEqual([]);
   });
 
-  test("and gives the last nodes time to return after an outage", () => {
+  test("gives the last nodes time to return after an outage", () => {
     const site = Site.withLost(3, 3).run(2);
     for (const name of ["m1", "m2"]) site.nodes.set(name, node(name));
     expect([site.run(11).deleted, site.messageOf("Halted")]).toEqual([[], undefined]);
     expect(site.run(1).deleted).toEqual(["m0"]);
   });
 
-  test("until an administrator deletes the Node of a lost machine", () => {
+  test("remains halted until an administrator deletes the Node of a lost machine", () => {
     const site = Site.withLost(1, 1, { minNodes: 1, maxNodes: 1 }).run(2);
     site.nodes.delete("m0");
     expect(site.run(4).log).toEqual(["Deleting m0", "Starting new", "Running new"]);
@@ -140,14 +140,14 @@ describe("lost machines", () => {
     expect(Site.withLost(3, 10, { minNodes: 10 }).run(12).log).toEqual(["m0", "m1", "m2"].flatMap(turn));
   });
 
-  test("stay while no replacement becomes ready", () => {
+  test("are kept while no replacement becomes ready", () => {
     const site = Site.withLost(2, 5, { minNodes: 5 });
     site.canJoin = false;
     expect(site.run(40).deleted).toEqual([]);
     expect(site.log).toContain("Deleting new");
   });
 
-  test("stay while the machine for their pods is starting", () => {
+  test("are kept while the machine for their pods is starting", () => {
     const nodes = [lost("m0"), lost("m1"), ...namesOf("full", 3).map((name) => node(name, 0))];
     const machines = nodes.map(({ metadata }) => machine(metadata.name!));
     const site = new Site(pool("a", { minNodes: 3, maxNodes: 5 }, machines), { nodes, pods: [pod("p", "5")] });
@@ -170,12 +170,12 @@ describe("lost machines", () => {
     expect(site.run(20).deleted).toEqual(["m0"]);
   });
 
-  test("go before the idle nodes without which their pool would halt", () => {
+  test("are removed before idle nodes whose removal would halt the pool", () => {
     const site = new Site(pool("a", {}, [machine("m0"), machine("m1")]), { nodes: [lost("m0", 0), node("m1")] });
     expect(site.run(25).deleted).toEqual(["m0", "m1"]);
   });
 
-  test("stay with a pod that has files on them", () => {
+  test("are kept if a pod has local data on them", () => {
     const pods = [pod("p", "1", { nodeName: "m0", volumes: [{ name: "v", hostPath: { path: "/data" } }] })];
     const own = pool("a", { minNodes: 1 }, [machine("m0"), machine("m1")]);
     const site = new Site(own, { nodes: [lost("m0"), node("m1")], pods }).run(3);
@@ -238,7 +238,7 @@ describe("a protected machine", () => {
     return site.run(12);
   }
 
-  test.each(Object.entries(paths))("stays when %s, and an unprotected one goes", (_, path) => {
+  test.each(Object.entries(paths))("is kept when %s, while an unprotected machine is deleted", (_, path) => {
     const isKept = (site: Site) => machinesOf(site.pool).some(({ name }) => name === "m");
     expect(isKept(run(path))).toBe(false);
     // The annotation and the label are deleted with their Node.
@@ -252,7 +252,7 @@ describe("a protected machine", () => {
   });
 });
 
-test("a machine that has pods is no failed start", () => {
+test("a machine that has pods does not count as a failed start", () => {
   const pools = [pool("a", {}, [machine("m", "Starting", 601)])];
   const { changes } = planScaling(factsOf({ pools, nodes: [lost("m")], pods: [pod("p", "1", { nodeName: "m" })] }));
   expect(changes.map(({ to, why }) => `${to}: ${why}`)).toEqual(["Running: it has pods"]);
@@ -264,7 +264,7 @@ test("a pool says that its provider cannot delete a machine", () => {
   expect(site.messageOf("DeletionBlocked")).toBe("m: the provider failed to delete it: denied");
 });
 
-describe("of the idle machines with a loaded image", () => {
+describe("idle machines with a loaded image", () => {
   const holding = (base: Node, key = imageKey(imageOn("m1"))): Node => ({
     ...base,
     metadata: { ...base.metadata, annotations: { [imageReportAnnotation]: JSON.stringify({ held: [key] }) } },
@@ -275,7 +275,7 @@ describe("of the idle machines with a loaded image", () => {
       .deleted;
   };
 
-  test("all go if another ready node has it", () => {
+  test("are all removed if another ready node has the image", () => {
     expect(deletedBeside(holding(node("server")))).toEqual(["m0", "m1"]);
   });
 
@@ -283,7 +283,7 @@ describe("of the idle machines with a loaded image", () => {
     ["lacks it", node("server")],
     ["is not ready", holding(lost("server"))],
     ["has another version", holding(node("server"), "another")],
-  ])("one stays if the other node %s", (_, other) => {
+  ])("are removed except for one if the other node %s", (_, other) => {
     expect(deletedBeside(other)).toEqual(["m1"]);
   });
 });

@@ -20,11 +20,11 @@ const changed = (given: Given): string[] =>
   planScaling(factsOf(given)).changes.map((each) => `${each.machine.name} ${each.to}: ${each.why}`);
 
 describe("scale-up", () => {
-  test("adds as many nodes as the pods fill, after the room that exists", () => {
+  test("adds nodes only for the pods that do not fit the existing capacity", () => {
     expect(added({ pools: [pool("a")], nodes: [node("n")], pods: pods(13, "1") })).toEqual(["a:4", "a:4", "a:1"]);
   });
 
-  test("takes the pool with the lowest price for each pod, then the next one", () => {
+  test("chooses the pool with the lowest price per pod, then the next cheapest", () => {
     const pools = [
       pool("small", { price: 1 }),
       pool("large", { price: 3, capacity: { cpu: 16, memory: "1Gi" }, maxNodes: 1 }),
@@ -43,13 +43,13 @@ describe("scale-up", () => {
     expect(added({ pools, pods: pods(2, "1", { affinity }) })).toEqual(["plain:1", "plain:1"]);
   });
 
-  test("leaves room for DaemonSets", () => {
+  test("reserves capacity for DaemonSets", () => {
     const spec = { selector: {}, template: { spec: pod("d", "1").spec! } };
     const daemonSets: DaemonSet[] = [{ metadata: { name: "d", namespace: "default", uid: "d" }, spec }];
     expect(added({ pools: [pool("a")], daemonSets, pods: pods(4, "1") })).toEqual(["a:3", "a:1"]);
   });
 
-  test("counts on machines that are starting", () => {
+  test("counts the capacity of machines that are starting", () => {
     expect(added({ pools: [pool("a", {}, [machine("m", "Starting")])], pods: pods(5, "1") })).toEqual(["a:1"]);
   });
 
@@ -73,7 +73,7 @@ describe("scale-up", () => {
     ]);
   });
 
-  test("believes the last real node more than the spec", () => {
+  test("trusts the last real node's capacity over the pool's spec", () => {
     const lying = pool("a", {}, [machine("m", "Starting")]);
     const facts = factsOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
     const plan = planScaling(facts);
@@ -145,11 +145,11 @@ describe("scale-down", () => {
     ["disruption budget b", { budgetsOf: () => [budget] }],
     ["the data of a PersistentVolume", { pods: [], nodesWithVolumes: new Set(["m"]) }],
     ["must have 1 nodes", { pods: [], pools: [pool("a", { minNodes: 1 }, [machine("m", "Unneeded", 999)])] }],
-  ])("keeps a node: %s", (why, more) => {
+  ])("keeps a node, with the reason: %s", (why, more) => {
     expect(changed(given("Unneeded", 999, more))).toEqual([expect.stringMatching(`^m Running: .*${why}`)]);
   });
 
-  test("gives a drain up that does not end", () => {
+  test("aborts a drain that does not finish", () => {
     expect(changed(given("Draining", 601))).toEqual(["m Running: its pods were not evicted within 600 seconds"]);
   });
 
@@ -159,7 +159,7 @@ describe("scale-down", () => {
     expect(changed(given("Running", 0, { pools, pods: both }))).toEqual(["m Unneeded: its pod fits on other nodes"]);
   });
 
-  test("takes back only its own cordon", () => {
+  test("removes only its own cordon", () => {
     const draining = nodeFor(pool("a"), machine("m", "Draining"), node("m"));
     expect(draining.spec).toMatchObject({ unschedulable: true, taints: [{ key: "kubun.dev/scale-down-candidate" }] });
     expect(nodeFor(pool("a"), machine("m"), draining).spec).toEqual({ taints: [] });

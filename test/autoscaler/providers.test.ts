@@ -29,7 +29,7 @@ function start(provider: NodePoolSpec["provider"], script = "") {
   };
 }
 
-test("a command gets the token in its environment, and its last words are the error", async () => {
+test("a command gets the token in its environment, and its final output becomes the error", async () => {
   const script = `[ $1 = create ] || { echo no such machine >&2; exit 3; }; echo "$* $KUBUN_TOKEN $KUBUN_ARGUMENTS" >"$0.out"`;
   const cloud = start({ command: { name: "cloud", args: ["large"] } }, script);
   await cloud.create(cloud.poolMachine, "secret", signal);
@@ -37,7 +37,7 @@ test("a command gets the token in its environment, and its last words are the er
   await expect(cloud.delete(cloud.poolMachine, signal)).rejects.toThrow("no such machine");
 });
 
-test("a command that hangs is ended", async () => {
+test("a command that hangs is killed", async () => {
   const cloud = start({ command: { name: "cloud" } }, `touch "$0.out"; exec sleep 600`);
   const limit = new AbortController();
   const creating = cloud.create(cloud.poolMachine, "secret", limit.signal);
@@ -78,7 +78,7 @@ test("the scripts start one agent however often they run, and remove it", async 
   expect([read("cloud.out"), existsSync(agent.folder)]).toEqual(["join secret\nreset \n", false]);
 });
 
-test.each(["volumes", "snapshots"])("a machine with files in its folder of %s is not wiped", async (kind) => {
+test.each(["volumes", "snapshots"])("a machine with files in its directory of %s is not wiped", async (kind) => {
   const { folder, program } = start({ local: {} }, "rm -r data");
   const agent = { agent: [program], folder: join(folder, "it's here") };
   const data = join(agent.folder, "data/kubelet", kind, "pvc-1");
@@ -90,13 +90,13 @@ test.each(["volumes", "snapshots"])("a machine with files in its folder of %s is
   expect(existsSync(agent.folder)).toBe(false);
 });
 
-test("the start fails with the last words of an agent that ends", async () => {
+test("if the agent exits, the start fails with its final output", async () => {
   const { folder, program } = start({ local: {} }, "echo the token has expired; exit 1");
   const input = startScript({ agent: [program], folder: join(folder, "m") }, ["join"], "secret");
   await expect(run(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
 });
 
-test("the folder of a machine stays when the reset has kept something", async () => {
+test("the directory of a machine stays when the reset has kept something", async () => {
   const { folder, program } = start({ local: {} }, "rm data/node.json");
   const agent = { agent: [program], folder: join(folder, "machine") };
   mkdirSync(join(agent.folder, "data/backups"), { recursive: true });

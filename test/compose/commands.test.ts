@@ -39,7 +39,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     return { cwd, attempt, must, write, names };
   }
 
-  test("ls, top, port, images, cp and kill -s", async () => {
+  test("ls, top, port, images, cp and kill -s work", async () => {
     const { cwd, write, must, attempt } = project("daily");
     write({ web: { ...server, ports: ["8091:80"] } });
     await must("up --wait --quiet-pull");

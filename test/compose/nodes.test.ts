@@ -20,7 +20,7 @@ services:
 `;
 
 test.skipIf(cannotRun(skipReason))(
-  "pins are named by their line, and a dead node's service is not healthy",
+  "a pinned service is reported with its line in the Compose file, and a dead node's service is not healthy",
   async () => {
     using segment = new Segment(2);
     const [first, second] = segment.machines.map(({ name, inside }) => {

@@ -7,7 +7,7 @@ import { testFolder } from "../support/test-folder.ts";
 import { writeImages } from "./images.ts";
 import { projectNames, runProject } from "./projects.ts";
 
-describe.skipIf(cannotRun(skipReason, noTool("applications")))("Compose projects with real programs", () => {
+describe.skipIf(cannotRun(skipReason, noTool("applications")))("Compose projects with real applications", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -18,7 +18,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("Compose projects
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-  test.each([...projectNames])("%s", async (name) => {
+  test.each([...projectNames])("the project %s passes its checks", async (name) => {
     const engine = { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig } };
     expect((await runProject(name, engine, testFolder())).wrong).toEqual([]);
   });

@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => kubun[Symbol.asyncDispose]());
 
-test.each(writtenScenarios)("%s", async (name, scenario) => {
+test.each(writtenScenarios)("the scenario %s matches its recording", async (name, scenario) => {
   const recording = readFileSync(join(recordingsDirectory, `${name}.txt`), "utf8");
   const expected = parseTrace(recording);
   const actual = await kubun.run(scenario, restartEvery);

@@ -61,7 +61,7 @@ describe("commands of agent", () => {
     ["agent delete pod a --wait=false -y | grep --count a", ["agent delete has no flag -y"]],
     ["agent token make", ["agent token has no command make"]],
     ["X=$(agent envtest --fast) go test", ["agent envtest has no flag --fast"]],
-  ])("mistakes of %s", (command, expected) => expect(mistakes(command)).toEqual(expected));
+  ])("checks the command and flags of: %s", (command, expected) => expect(mistakes(command)).toEqual(expected));
 });
 
 /** Words in capitals or angle brackets, `…` and variables are placeholders. */
@@ -83,7 +83,7 @@ function unknownWords(command: Command, [word, ...rest]: readonly string[], path
   return unknownWords(command, [...joined, ...rest], path);
 }
 
-describe("reading", () => {
+describe("Markdown parsing", () => {
   test("fences have marks, also in lists, and comments have commands", () => {
     const found = readBlocks(
       "a.md",
@@ -95,7 +95,7 @@ describe("reading", () => {
     ]);
   });
 
-  test("a command goes on after a backslash, in quotes, in loops and in here-documents", () => {
+  test("a command continues after a backslash, in quotes, in loops and in here-documents", () => {
     const commands = ["a \\\n  b", "c 'd\ne' # it's", "for f in g; do\n  h\ndone", "i <<'EOF'\nj's\nEOF", "k |\n  l"];
     expect(readScript(`# comment\n${commands.join("\n")}\n`).map(({ command }) => command)).toEqual(commands);
   });
@@ -107,7 +107,7 @@ describe("reading", () => {
     ]);
   });
 
-  test("programs have words without quotes and redirections", () => {
+  test("commands are split into words, without quotes and redirections", () => {
     expect(programsOf(`a 'b c' > d 2>&1 | e "f" && g $(h i)`)).toEqual([["a", "b c"], ["e", "f"], ["g"], ["h", "i"]]);
   });
 

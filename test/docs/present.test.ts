@@ -22,7 +22,7 @@ function findHistory(markdown: string): readonly string[] {
   return history.flatMap((pattern) => prose.match(pattern) ?? []);
 }
 
-test("no page and no README of a folder tells of single runs or of earlier states", () => {
+test("no page or README describes individual runs or past behavior", () => {
   const files = [
     "ARCHITECTURE.md",
     "docs/{getting-started,guides,reference,internals}/*.md",

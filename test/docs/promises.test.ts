@@ -16,7 +16,7 @@ describe.each([
 ])("in %s", (page, countMin, exceptions) => {
   const promises = readPromises(page);
 
-  test("each promise links to a test, by words of its title", () => {
+  test("each guarantee links to a test, by words of its title", () => {
     expect(promises.length).toBeGreaterThanOrEqual(countMin);
     const unproven = promises.filter(
       ({ links }) => links.length === 0 || links.some(({ title, path }) => !readFileSync(path, "utf8").includes(title)),
@@ -24,7 +24,7 @@ describe.each([
     expect(unproven).toEqual([]);
   });
 
-  test("npm test guards each promise, unless its test needs containerd or a VM", () => {
+  test("npm test covers each guarantee, unless its test needs containerd or a VM", () => {
     const unguarded = promises
       .map(({ links }) => links.map(({ path }) => testsOfTables.get(path) ?? path))
       .filter((files) => !files.some((file) => isInTier(file, "default")));

@@ -57,7 +57,7 @@ test("pages load only files of the site", () => {
   ).toEqual([]);
 });
 
-test("every page has one title, anchors that differ, and a text for each picture", () => {
+test("every page has one title, unique anchors, and alt text for each image", () => {
   const hasOneTitle = (path: string) => textOf(path).split("<h1 ").length === 2;
   const isUnique = (path: string) => new Set(anchors.get(path)).size === anchors.get(path)!.length;
   const hasTexts = (path: string) => !/<img [^>]*alt="" loading/.test(textOf(path));

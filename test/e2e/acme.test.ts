@@ -124,7 +124,7 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
     await certified("a.example.com", (serial) => serial !== first);
   });
 
-  test("a private host and a wildcard get one by DNS-01, and no record stays", async () => {
+  test("a private host and a wildcard get certificates by DNS-01, and the records are deleted", async () => {
     await route("private", "nas.home.test");
     await route("wildcard", "*.apps.home.test");
     await Promise.all([certified("nas.home.test"), certified("any.apps.home.test")]);
@@ -175,7 +175,7 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
   });
 
   test(
-    "a Gateway whose port 80 is not reached gets one by TLS-ALPN-01",
+    "a Gateway whose port 80 is unreachable gets a certificate by TLS-ALPN-01",
     async () => {
       root = await usePebble(14_002, 81);
       await cluster.must(["apply", "-f", "examples/gateway.yaml"]);

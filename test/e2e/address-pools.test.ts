@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
     expect(node).toBe(await announcerOf(first));
   });
 
-  test("a wanted address, one that is taken, and an exhausted pool", async () => {
+  test("assigns a requested address, but not an address that is in use or from an exhausted pool", async () => {
     await apply(first, balancer("wish", { loadBalancerIP: "192.168.78.201" }));
     await eventually("the wanted address", async () => (await addressOf("wish")) === "192.168.78.201");
     await apply(first, balancer("late", {}), balancer("rival", { loadBalancerIP: "192.168.78.200" }));
@@ -90,7 +90,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
     await first.must(["delete", "service/late", "service/rival"]);
   });
 
-  test("a pool that overlaps with another one is not used, and says so", async () => {
+  test("a pool that overlaps with another one is not used, and reports it", async () => {
     await apply(first, pool("other", "192.168.78.201-192.168.78.210"));
     const path = 'jsonpath={.status.conditions[?(@.type=="Ready")].reason}';
     await eventually(
@@ -132,7 +132,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
   }
 
   test.each(["voter", "leader"])(
-    "when the announcing machine dies, a %s, another one takes the address over",
+    "when the announcing machine (a %s) dies, another node takes over the address",
     async (role) => {
       const { stdout } = await first.cli(["member", "list", "-o", "json"]);
       const members = JSON.parse(stdout) as { readonly name: string; readonly role: string }[];

@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason))("API failover", () => {
     machine.setConnected(true);
   });
 
-  test("an address that is in use is a problem until the setting is corrected, and it can be removed", async () => {
+  test("an address that is in use is reported as a problem until the setting is corrected, and it can be removed", async () => {
     const { node, flags } = cluster.servers[0]!;
     const restartWith = async (address: string) => {
       await node.stop();

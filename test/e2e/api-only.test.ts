@@ -26,7 +26,7 @@ async function expectApiAlone(kubeconfig: string): Promise<void> {
   expect(await kubectl("get", "nodes,serviceaccounts,events", "-o", "name")).toBe("");
 }
 
-describe.skipIf(cannotRun(skipReason))("the API alone", () => {
+describe.skipIf(cannotRun(skipReason))("API-only mode", () => {
   test("--api-only serves custom resources, and keeps its objects through a crash", async () => {
     await using cluster = new Cluster(["--api-only"]);
     await cluster.start();
@@ -36,7 +36,7 @@ describe.skipIf(cannotRun(skipReason))("the API alone", () => {
     expect(await cluster.must(["get", "pods", "-o", "name"])).toBe("pod/p\n");
   });
 
-  test("ComponentStatuses and Events name a disabled part", async () => {
+  test("ComponentStatuses and Events name a disabled component", async () => {
     await using cluster = new Cluster(["--runtime", "simulated", "--disable", "controllers,kubelet,proxy"]);
     await cluster.start();
     await cluster.must(["create", "deployment", "web", "--image=none"]);
@@ -50,7 +50,7 @@ describe.skipIf(cannotRun(skipReason))("the API alone", () => {
     );
   });
 
-  test("the programs for envtest work with its certificates and flags", async () => {
+  test("the envtest binaries work with its certificates and flags", async () => {
     const folder = mkdtempSync(join(tmpdir(), "kubun-envtest-"));
     using stack = new DisposableStack();
     stack.defer(() => rmSync(folder, { recursive: true }));

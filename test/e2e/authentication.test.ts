@@ -62,7 +62,7 @@ describe.skipIf(cannotRun(skipReason))("users and permissions by configuration",
     expect((await withToken(`${token}x`, "get", "pods")).stderr).toContain("You must be logged in to the server");
   });
 
-  test("a webhook that refuses everything is taken out again by its file, and locks out no administrator", async () => {
+  test("a deny-all webhook locks out no administrator, and can be removed by editing its file", async () => {
     using webhook = await startReviewWebhook(() => ({ allowed: false, denied: true, reason: "never" }));
     const kubeconfig = join(folder, "webhook.yaml");
     const { url, trust } = webhook.server;

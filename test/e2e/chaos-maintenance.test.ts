@@ -5,7 +5,7 @@ import { firstSeed } from "../support/seed.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, run, skipReason } from "./harness.ts";
 
-test.skipIf(cannotRun(skipReason))("generated maintenance commands keep their promises", async () => {
+test.skipIf(cannotRun(skipReason))("random maintenance commands preserve their guarantees", async () => {
   const [steps, nodes] = isLongRun ? [30, 5] : [8, 3];
   const flags = [`--steps=${steps}`, `--nodes=${nodes}`, `--seed=${firstSeed + 1}`];
   const { stdout, stderr } = await run([agentPath, "chaos", "maintenance", ...flags, "-o", "json"], {

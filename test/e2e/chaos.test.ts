@@ -39,14 +39,14 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
   const folder = testFolder();
   const history = join(folder, "run.history");
 
-  test(`three agents for ${seconds} s, seed ${seed}: no rule is broken`, async () => {
+  test(`three agents for ${seconds} s, seed ${seed}: no invariant is violated`, async () => {
     const report = await chaosRun(shortFaults, ["--for", `${seconds}s`, "--seed", `${seed}`, "--history", history]);
     expect(report.store.acknowledgedWrites).toBeGreaterThan(100);
     expect(report.api.acknowledged).toBeGreaterThan(20);
     expect(report.faults.length).toBeGreaterThan(1);
   });
 
-  soakTest("faults of hosts break the application, and the status says so", async () => {
+  soakTest("faults of hosts break the application, and the status reports it", async () => {
     const { faults, requests } = await chaosRun(["refuse pods", "power loss"], ["--for", "1s", "--seed", `${seed}`]);
     const seen = {
       node: expect.stringMatching(/^m\d$/),
@@ -72,7 +72,7 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
     expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("all checks passed")]);
   });
 
-  soakTest("parts of a node fail, and clients of the others notice nothing", async () => {
+  soakTest("a failing component does not affect the clients of other components", async () => {
     const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", partsSeed];
     const { code, stdout, stderr } = await run([...command, "-o", "json"], { timeoutMs: 400_000 });
     if (stdout === "") throw new Error(stderr);

@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     rmSync(join(copy, ".."), { recursive: true });
   });
 
-  describe("help and mistakes", () => {
+  describe("help and usage errors", () => {
     test("help fits a terminal of 80 columns, and every command has an example", async () => {
       const top = await must([]);
       const commands = [...top.matchAll(/^ {2}([a-z]+) {2,}\S/gm)].map((match) => match[1] ?? "");
@@ -171,10 +171,10 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       [["rollout", "status", "svc/web"], "rollout works on deployments, not on services"],
     ];
     for (const [args, words] of mistakes) {
-      test(`agent ${args.join(" ")}`, async () => expect(await refused(args)).toContain(words));
+      test(`explains why it rejects agent ${args.join(" ")}`, async () => expect(await refused(args)).toContain(words));
     }
 
-    test("a kubeconfig of another cluster, without credentials, and without a server", async () => {
+    test("reports a kubeconfig that is for another cluster, lacks credentials, or has no server", async () => {
       const text = readFileSync(cluster.kubeconfig, "utf8");
       const variant = (change: (text: string) => string) => {
         const path = join(scratch, "variant.kubeconfig");
@@ -325,7 +325,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect(JSON.parse(await must(["get", "cm", "one", "-o", "json"])).data).toEqual({ key: "c" });
     });
 
-    test("accepts folders and -R, and continues after an error", async () => {
+    test("accepts directories and -R, and continues after an error", async () => {
       const folder = join(scratch, "manifests");
       mkdirSync(join(folder, "inner"), { recursive: true });
       writeFileSync(join(folder, "1.yaml"), configMap("folder-1", "x"));
@@ -361,7 +361,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   });
 
   describe("workloads", () => {
-    test("scale, rollout status, restart, history, undo, pause, resume", async () => {
+    test("scale and rollout status, restart, history, undo, pause and resume work", async () => {
       expect(await must(["scale", "deploy/web", "--replicas=2"])).toBe("deployment.apps/web scaled\n");
       expect(await must(["rollout", "status", "deploy/web", "--timeout=60s"])).toContain("successfully rolled out");
       expect(await must(["rollout", "restart", "deploy/web"])).toBe("deployment.apps/web restarted\n");
@@ -381,7 +381,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       );
     });
 
-    test("events of all objects, and of one pod", async () => {
+    test("events lists the Events of all objects or of one pod", async () => {
       expect(await must(["events"])).toMatch(/^LAST SEEN +TYPE +REASON +OBJECT +MESSAGE\n/);
       const own = await must(["events", "--for", "pod/box", "--types=Normal"]);
       expect(own).toContain("Scheduled");
@@ -390,7 +390,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   });
 
   describe("logs", () => {
-    test("of one container, of all containers, by selector, only the last line, of a Deployment", async () => {
+    test("prints the logs of one container, all containers, a selector or a Deployment, or only the last line", async () => {
       await eventually(
         "both lines are there",
         async () => (await must(["logs", "box", "-c", "main"])) === "first\nsecond\n",
@@ -486,7 +486,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect({ code: await child.exited, bytes: Number(counted.stdout) }).toEqual({ code: 0, bytes });
     });
 
-    test("a terminal: raw mode, its size, Ctrl-C for the remote process, exit code", async () => {
+    test("with a terminal, uses raw mode and forwards the size, Ctrl-C and the exit code", async () => {
       let screen = "";
       const child = Bun.spawn([agentPath, "exec", "-it", "box", "-c", "main", "--", "sh"], {
         env: { ...process.env, ...kubeconfigEnv(), TERM: "dumb" },
@@ -524,7 +524,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   });
 
   describe("images", () => {
-    test("list, remove", async () => {
+    test("can be listed and removed", async () => {
       const at = ["--data-dir", cluster.dataDirectory];
       expect(await must(["image", "list", ...at])).toMatch(
         /IMAGE +ID +SIZE +COPIES\nkubun\.local\/agent:latest +[0-9a-f]{12} +\d+/,
@@ -599,7 +599,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     expect(await ending.child.exited).toBe(5);
   });
 
-  test("reset refuses other folders, and a running node", async () => {
+  test("reset refuses other directories, and a running node", async () => {
     const foreign = join(scratch, "foreign");
     mkdirSync(foreign);
     writeFileSync(join(foreign, "precious"), "");

@@ -25,10 +25,10 @@ describe.skipIf(cannotRun(skipReason))("clients", () => {
     await cluster[Symbol.asyncDispose]();
   });
 
-  test.skipIf(cannotRun(skipReason, !clientGo && "the program client-go is not built"))("client-go", () =>
+  test.skipIf(cannotRun(skipReason, !clientGo && "the program client-go is not built"))("client-go works", () =>
     judge([clientGo!]),
   );
-  test.skipIf(cannotRun(!node && "node is not installed"))("client-node", () =>
+  test.skipIf(cannotRun(!node && "node is not installed"))("client-node works", () =>
     judge([node!, join(import.meta.dir, "../clients/client-node.mjs")]),
   );
 });
@@ -48,10 +48,13 @@ describe.skipIf(cannotRun(skipReason, !python && "the clients in Python are not 
     await cluster[Symbol.asyncDispose]();
   });
 
-  test.concurrent.each(["kubernetes", "kubernetes_asyncio", "kr8s", "lightkube", "kopf"])("%s", async (library) => {
-    const env = { PYTHONPATH: python!, PYTHONPYCACHEPREFIX: join(python!, "compiled") };
-    await judge(["python3", join(folder, "python", `with_${library}.py`)], env);
-  });
+  test.concurrent.each(["kubernetes", "kubernetes_asyncio", "kr8s", "lightkube", "kopf"])(
+    "the %s library works against the cluster",
+    async (library) => {
+      const env = { PYTHONPATH: python!, PYTHONPYCACHEPREFIX: join(python!, "compiled") };
+      await judge(["python3", join(folder, "python", `with_${library}.py`)], env);
+    },
+  );
 });
 
 async function judge(command: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<void> {

@@ -91,7 +91,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     );
   });
 
-  test("an update that is not healthy fails with its reason, and the old version goes on", async () => {
+  test("an update that is not healthy fails with its reason, and the old version continues", async () => {
     const { write, must, attempt } = project("broken");
     write({ services: { web: web("good", { ports: ["8090:80"] }) } });
     await must("up", "--wait");
@@ -110,7 +110,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     expect(await (await fetch("http://127.0.0.1:8090/")).text()).toBe("good\n");
   });
 
-  test("what cannot work is refused before anything is created", async () => {
+  test("an unsupported project is rejected before anything is created", async () => {
     const { write, attempt, names } = project("refused");
     write({ services: { fine: idle, watcher: { ...idle, volumes: ["/var/run/docker.sock:/var/run/docker.sock"] } } });
     expect(await attempt("up", "-d")).toMatchObject({
@@ -165,7 +165,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     }
   });
 
-  test("a mistyped tag stops nothing, and a volume that is left is named", async () => {
+  test("a mistyped tag stops nothing, and a leftover volume is reported", async () => {
     const { write, must, attempt, names } = project("careful");
     const database = (image: string, volume: string) =>
       write({ services: { db: { ...idle, image, volumes: [`${volume}:/data`] } }, volumes: { [volume]: null } });

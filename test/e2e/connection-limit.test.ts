@@ -10,7 +10,7 @@ import { Cluster, skipReason } from "./harness.ts";
 /** An open file limit of 400 allows exactly this many. */
 const connectionCount = 100;
 
-test.skipIf(cannotRun(skipReason))("a full API port is reported, and a higher open file limit makes room", async () => {
+test.skipIf(cannotRun(skipReason))("a full API port is reported, and a higher open file limit fixes it", async () => {
   let filesMax = 400;
   const wrap = (command: readonly string[]) => ["prlimit", `--nofile=${filesMax}`, ...command];
   await using cluster = new Cluster(["--runtime", "simulated", "--disable", "proxy,dns"], { wrap });

@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
   /** Each step is detected by the line that containerd logs when the call starts. */
   const steps = ["RunPodSandbox for", "CreateContainer within", "StartContainer for", "StopPodSandbox for"];
   test(
-    "kill -9 of the agent or of containerd at each step of a pod's life disturbs no other pod and leaves nothing",
+    "kill -9 of the agent or of containerd at each step of a pod's life disturbs no other pod and leaves nothing behind",
     async () => {
       const identity = () => valueOf("pod web", "{.status.podIP} {.status.containerStatuses[0].containerID}");
       const before = await identity();

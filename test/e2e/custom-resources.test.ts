@@ -17,7 +17,7 @@ spec: { secretName: web-tls, authorityRef: { name: root }, dnsNames: [web.exampl
 `;
 
 describe.skipIf(cannotRun(skipReason))("custom resources", () => {
-  test("definitions and objects can be applied together, and survive a crash", async () => {
+  test("CRDs and custom resources can be applied together, and survive a crash", async () => {
     await using cluster = new Cluster();
     await cluster.start();
     const applied = await cluster.cli(["apply", "-f", definitions, "-f", "-"], { stdin: objects });

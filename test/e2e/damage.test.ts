@@ -103,7 +103,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
   );
 
   test(
-    "without its log or its node.json founds no empty cluster, and recovers from a snapshot with older keys",
+    "without its log or its node.json does not bootstrap an empty cluster, and recovers from a snapshot with older keys",
     async () => {
       await using cluster = new Cluster(simulated);
       await cluster.start();

@@ -69,7 +69,7 @@ describe.skipIf(cannotRun(skipReason, !driver && "the program device-driver is n
   const claims = async () => (await cluster.must(["get", "resourceclaims", "--no-headers"])).trim().split("\n");
   const described = () => readdirSync("/var/run/cdi").filter((name) => name.startsWith("zero.example.com-"));
 
-  test("are given to as many pods as possible, and to other pods when they are free again", async () => {
+  test("are allocated to as many pods as possible, and to other pods when they are free again", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: objects });
     await cluster.must(["wait", "--for=jsonpath={.status.availableReplicas}=2", "deploy/user", "--timeout=30s"]);
     expect(described()).toHaveLength(2);

@@ -54,7 +54,7 @@ describe.skipIf(cannotRun(why))("docker", () => {
     expect(await cluster.must(["get", "nodes", "-o", "wide"])).toContain("docker://");
   });
 
-  test("a NetworkPolicy counts from the first packet of a new pod", async () => {
+  test("a NetworkPolicy is enforced from the first packet of a new pod", async () => {
     const ips = await cluster.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].status.podIP}"]);
     // The shell must stay PID 1 in the container, where the signal from `timeout` would not kill it.
     const script = `timeout 5 wget -qO- http://${ips.split(" ")[0]}:8080 && echo reached`;

@@ -40,7 +40,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcdctl")))("the etcd API of an ag
     expect((await ctl("put", "/kubun/leader", "me")).code).toBe(1);
   });
 
-  test("tells of its member", async () => {
+  test("reports its member", async () => {
     const { stdout } = await ctl("endpoint", "status", "--cluster", "-w", "json");
     const [{ Status: status }] = JSON.parse(stdout);
     expect(status).toMatchObject({ leader: status.header.member_id, raftTerm: expect.any(Number) });
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("an agent on an external 
     await second.cli(["leave", "--yes", "--timeout", "20s", "--data-dir", second.dataDirectory]);
   });
 
-  test("has no log of its own, and says so when it is started without the datastore flags", async () => {
+  test("has no log of its own, and reports it when it is started without the datastore flags", async () => {
     await cluster.stop();
     const mistaken = new Cluster(withoutDataplane);
     const flags = ["up", "--data-dir", cluster.dataDirectory, "--bind", "127.0.0.1", ...withoutDataplane];

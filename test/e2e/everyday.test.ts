@@ -79,7 +79,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
       await eventually("the broken pod is gone", async () => !(await shopPod()).includes("\n"));
     });
 
-    test("does not take over objects of others", async () => {
+    test("does not take over objects that it does not own", async () => {
       const { stderr } = await cli("deploy", "kubernetes", "--image", busyboxImage, "--port", "80");
       expect(stderr).toContain('service/kubernetes exists, and was not created by "agent deploy"');
       expect((await cli("get", "deploy/kubernetes")).stderr).toContain("NotFound");
@@ -205,7 +205,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(answers.map((bytes) => content.equals(bytes))).toEqual([true, true, true]);
   });
 
-  test("debug sees the processes of its target, and attach talks to a program", async () => {
+  test("debug sees the processes of its target, and attach talks to a process", async () => {
     const debug = ["debug", await shopPod(), "--image", busyboxImage];
     expect(await must(...debug, "--target", "shop", "--attach", "--", "ps")).toContain("httpd");
     await must(...debug, "-c", "echo", "-i", "--no-attach", "--", "sh", "-c", "read line; echo got $line");

@@ -20,7 +20,7 @@ const rounds = isLongRun ? 40 : 4;
 const seed = firstSeed;
 
 describe.skipIf(cannotRun(skipReason))("kill -9", () => {
-  test(`${rounds} times at random moments of rollouts, churn and imports (seed ${seed})`, async () => {
+  test(`the cluster recovers from ${rounds} kills at random moments of rollouts, churn and imports (seed ${seed})`, async () => {
     const random = mulberry32(seed);
     const below = (count: number) => Math.floor(random() * count);
     await using cluster = new Cluster();
@@ -92,7 +92,7 @@ describe.skipIf(cannotRun(skipReason))("kill -9", () => {
   });
 });
 
-describe.skipIf(cannotRun(skipReason))("a part that fails", () => {
+describe.skipIf(cannotRun(skipReason))("component failures", () => {
   let cluster: Cluster;
   let pod: Loose;
 

@@ -18,7 +18,7 @@ import { processes } from "./node-facts.ts";
 
 const timeoutMs = 300_000;
 
-describe.skipIf(cannotRun(skipReason))("the front door", () => {
+describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -48,7 +48,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
     cluster.kubectl(["create", "ingress", name, `--rule=${name}.test/*=web:80`, ...flags]);
   const proxies = () => processes().filter(({ command }) => command.endsWith(" part ingress"));
 
-  test("a refused annotation closes the route, and a warning, an Event and a problem name it", async () => {
+  test("a rejected annotation disables the route, and is reported in a warning, an Event and a problem", async () => {
     const name = `${nginxPrefix}server-snippet`;
     expect((await create("snippet", `--annotation=${name}=deny all;`)).stderr).toContain(name);
     await answers("snippet.test", 503);
@@ -59,7 +59,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
     await isWell();
   });
 
-  test("a route with a password is closed until its Secret exists, and again when that is gone", async () => {
+  test("a password-protected route is disabled whenever its Secret is missing", async () => {
     await create("admin", `--annotation=${nginxPrefix}auth-type=basic`, `--annotation=${nginxPrefix}auth-secret=users`);
     await answers("admin.test", 503);
     expect(JSON.stringify(await problemWith("RouteReferenceInvalid"))).toContain("default/users");
@@ -72,7 +72,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
     await cluster.must(["delete", "ingress", "admin"]);
   });
 
-  test("a class without a controller is a problem, and its command makes kubun serve the class", async () => {
+  test("a class without a controller is reported as a problem, and its command makes kubun serve the class", async () => {
     expect((await create("moved", "--class=nginx")).stderr).toContain("there is no IngressClass nginx");
     const { command = "" } = await problemWith("IngressClassUnserved");
     expect(await cluster.cli(command.split(" ").slice(1))).toMatchObject({ code: 0 });
@@ -90,7 +90,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
     await isWell();
   });
 
-  test("a path that is not served as written gets a warning, and a dead authentication service is no fault of the node", async () => {
+  test("a path that is not served as written causes a warning, and a dead auth service is not blamed on the node", async () => {
     const paths = [
       {
         path: "/admin(/|$)(.*)",
@@ -240,7 +240,7 @@ describe.skipIf(cannotRun(skipReason))("the front door", () => {
   );
 
   test(
-    "none fails during an upgrade",
+    "no request fails during an upgrade",
     async () => {
       const release = testFolder();
       const name = `agent-linux-${architecture}`;

@@ -46,7 +46,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
     expect(await statusOf("other.example.com", "/")).toBe(404);
   });
 
-  test("another port is opened while a listener has it", async () => {
+  test("an additional port is open only while a listener uses it", async () => {
     const listeners = (ports: readonly number[]) =>
       JSON.stringify({ spec: { listeners: ports.map((port) => ({ name: `p${port}`, port, protocol: "HTTP" })) } });
     const patch = (ports: readonly number[]) =>
@@ -112,7 +112,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
     );
   });
 
-  test("a listener for HTTPS that names no certificate gets one of the cluster", async () => {
+  test("an HTTPS listener without a certificate gets a cluster-issued certificate", async () => {
     const patch = { spec: { listeners: [{ name: "https", port: 443, protocol: "HTTPS" }] } };
     await cluster.must(["patch", "gateway", "public", "--type=merge", "-p", JSON.stringify(patch)]);
     const secret = ["get", "secret", "-n", "kube-system", "kubun-ingress-ca", "--ignore-not-found"];

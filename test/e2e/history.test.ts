@@ -34,7 +34,7 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
     return stdout;
   };
 
-  test("deleted objects can be read, also after a crash", async () => {
+  test("deleted objects can be read, even after a crash", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: manifest(2) });
     const podCount = async (...at: readonly string[]) =>
       (await agent("get", "pods", "-l", "app=web", "-o", "name", ...at)).split("\n").length - 1;
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
     );
   });
 
-  test("diff and blame", async () => {
+  test("diff and blame show an object's changes", async () => {
     await cluster.must(["create", "configmap", "c", "--from-literal=a=1", "--from-literal=b=1"]);
     await cluster.must(["patch", "configmap", "c", "-p", '{"data":{"b":"2"}}']);
     expect(await agent("history", "diff", "configmap/c")).toBe("- data.b: 1\n+ data.b: 2\n");

@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
     expect(metrics).toContain('kubun_ingress_requests_total{kind="Ingress",namespace="default",name="web",code="200"}');
   });
 
-  test("a host belongs to the namespace that has named it first", async () => {
+  test("a host belongs to the namespace that claimed it first", async () => {
     await cluster.must(["create", "namespace", "rival"]);
     await cluster.must(["create", "ingress", "taker", "-n", "rival", "--rule=shop.test/all*=web:80"]);
     const events = ["get", "events", "-n", "rival", "-o", "jsonpath={.items[*].message}"];
@@ -96,7 +96,7 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
     expect((await get("shop.test", "/all")).status).toBe(404);
   });
 
-  test("a host without a certificate gets one of the cluster", async () => {
+  test("a host without a certificate gets a cluster-issued certificate", async () => {
     const name = await eventually("a certificate", async () => {
       const { subject } = await certificateFor("shop.test");
       return subject.CN === "shop.test" ? subject.CN : undefined;

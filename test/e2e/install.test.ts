@@ -35,7 +35,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   });
   afterAll(() => machine[Symbol.asyncDispose](), timeoutMs);
 
-  test("a machine that is not fit gets the reason, and nothing is installed", async () => {
+  test("an unsuitable machine is rejected with the reason, and nothing is installed", async () => {
     using _taken = Bun.listen({ hostname: "127.0.0.1", port: 6443, socket: { data() {} } });
     const { code, stdout } = await machine.run("sh", join(folder, "install.sh"), "--bind", "127.0.0.1");
     expect({ code, stdout }).toEqual({ code: 1, stdout: expect.stringMatching(/FAILED .*6443/) });
@@ -100,7 +100,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   );
 
   test(
-    "without its data disk, the node founds no new cluster, neither as a service nor by hand",
+    "without its data disk, the node bootstraps no new cluster, neither as a service nor by hand",
     async () => {
       await machine.must("systemctl", "stop", "kubun");
       // An empty file system hides the data, as the bare mount point would.
@@ -122,7 +122,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   );
 
   test(
-    "uninstalling leaves nothing",
+    "uninstalling leaves nothing behind",
     async () => {
       await agent("uninstall", "--yes");
       expect(await sleepers()).toEqual([]);
@@ -172,7 +172,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   );
 
   test(
-    "a further node joins; a wrong token is explained, and the right one is kept nowhere",
+    "another node joins; an invalid token is explained, and the valid token is not stored",
     async () => {
       const simulated = ["--runtime", "simulated", "--disable", "proxy,dns"];
       await using founder = new Cluster(["--node-name", "n1", ...simulated], { bind: "127.0.0.2" });

@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
     await eventually("the API server", () => inClient("nc -w 10 $KUBERNETES_SERVICE_HOST 443 -e true"));
   });
 
-  test("port-forward reaches a program that listens on ::1", async () => {
+  test("port-forward reaches a process that listens on ::1", async () => {
     await inClient("httpd -p '[::1]:8081' -h /tmp > /dev/null 2>&1");
     const command = [
       kubectlPath!,
@@ -132,7 +132,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
     for (const address of addresses) await eventually("m2 announces", () => isDirect(address));
   });
 
-  test("a NetworkPolicy binds every family", async () => {
+  test("a NetworkPolicy applies to every IP family", async () => {
     const [client, web] = await Promise.all([ipsOf("client"), ipsOf("web")]);
     const allow = (from: object) => ({
       apiVersion: "networking.k8s.io/v1",

@@ -202,7 +202,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster of several nodes", () => {
   });
 });
 
-describe.skipIf(cannotRun(skipReason))("a cluster that has lost its quorum for good", () => {
+describe.skipIf(cannotRun(skipReason))("a cluster that has lost its quorum permanently", () => {
   test("is recovered from one server; the others join again, and old revisions are expired", async () => {
     const nodes = [1, 2, 3].map((n) => node(n));
     const [first, second, third] = nodes as [Cluster, Cluster, Cluster];
@@ -255,7 +255,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     return stderr;
   };
 
-  test("needs a valid token, and gets the reason why another one is refused", async () => {
+  test("needs a valid token, and is told why an invalid token is rejected", async () => {
     const good = await token(cluster);
     expect(await refused(4, "rubbish")).toContain("is not a join token");
     expect(await refused(4, good.slice(0, -2) + "xx")).toContain("the token is not known here");

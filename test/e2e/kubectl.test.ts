@@ -48,7 +48,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
     expect(await cluster.must(["describe", "service", "kubernetes"])).toContain("10.43.0.1");
   });
 
-  test("apply, diff, patch, label, annotate, edit, delete", async () => {
+  test("apply, diff, patch, label, annotate, edit and delete work", async () => {
     const file = join(scratch, "cm.yaml");
     const write = (value: string) =>
       writeFileSync(file, `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: applied\ndata:\n  key: ${value}\n`);
@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
     expect(await cluster.must(["delete", "cm", "applied"])).toContain('"applied" deleted');
   });
 
-  test("scale, set image, rollout restart, history, undo", async () => {
+  test("scale, set image, rollout restart, history and undo work", async () => {
     await cluster.must(["scale", "deploy/web", "--replicas=2"]);
     await cluster.must(["rollout", "status", "deploy/web", "--timeout=60s"]);
     await cluster.must(["rollout", "restart", "deploy/web"]);
@@ -99,7 +99,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
     expect(await get("deploy web", "{.spec.template.spec.containers[0].image}")).toBe(selfImage);
   });
 
-  test("explain, api-resources, api-versions, version", async () => {
+  test("explain, api-resources, api-versions and version work", async () => {
     expect(await cluster.must(["explain", "pod.spec.containers.livenessProbe"])).toContain("periodSeconds");
     expect(await cluster.must(["explain", "deployment.spec.strategy"])).toContain("rollingUpdate");
     expect(await cluster.must(["api-resources"])).toMatch(/deployments\s+deploy\s+apps\/v1\s+true\s+Deployment/);
@@ -107,7 +107,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
     expect(await cluster.must(["version"])).toContain(`Server Version: ${kubernetesTag}`);
   });
 
-  test("run, wait, logs, logs -f, exec with and without a terminal, exit codes", async () => {
+  test("run, wait, logs, logs -f, exec with and without a terminal, and exit codes work", async () => {
     const script = "echo first; echo second >&2; trap 'exit 0' TERM; while :; do sleep 0.1; done";
     await cluster.must(["run", "box", "--image", busyboxImage, "--", "sh", "-c", script]);
     await cluster.must(["wait", "--for=condition=Ready", "pod/box", "--timeout=60s"]);
@@ -160,7 +160,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
     expect({ code: result.code, text: result.stdout }).toEqual({ code: 0, text: expect.stringContaining("done") });
   });
 
-  test("expose and port-forward", async () => {
+  test("expose and port-forward work", async () => {
     await cluster.must(["expose", "deploy/web", "--port=80", "--target-port=8080"]);
     const ip = await get("svc web", "{.spec.clusterIP}");
     await eventually("the Service answers", async () => (await request(`http://${ip}/`)).pod.startsWith("web-"));
@@ -181,7 +181,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
     }
   });
 
-  test("a deleted namespace takes all its objects with it", async () => {
+  test("deleting a namespace deletes all its objects", async () => {
     await cluster.must(["create", "namespace", "short"]);
     await cluster.must([
       "create",

@@ -145,7 +145,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     await server.must(["delete", "volumesnapshot/now"]);
   });
 
-  test("whose files are gone are not made again, and work when the files are back", async () => {
+  test("whose files are gone are not recreated, and work when the files are back", async () => {
     const volume = await writesOn("m2");
     const aside = join(nodes["m2"]!.dataDirectory, "aside");
     renameSync(pathOf(volume), aside);
@@ -161,7 +161,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     await writesOn("m2");
   });
 
-  test("can be accepted as empty, and files that turn up again can be given back", async () => {
+  test("can be accepted as empty, and their files can be restored if they reappear", async () => {
     const old = await writesOn("m2");
     const aside = join(nodes["m2"]!.dataDirectory, "aside");
     writeFileSync(join(pathOf(old), "mark"), "");
@@ -211,7 +211,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect(answers.map(({ status }) => status)).toEqual([403, 403]);
   });
 
-  test("stay with their running pod when no node fits, or when the move is cancelled", async () => {
+  test("stay with their running pod when no node fits, or when the move is canceled", async () => {
     const uid = await podField(".metadata.uid");
     await server.must(["cordon", "m1", "m2"]);
     expect(await server.cli(["drain", "m3"])).toMatchObject({

@@ -66,7 +66,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
 
   afterAll(stopDocker);
 
-  test("three nodes serve a project from a shared folder with HTTPS", async () => {
+  test("three nodes serve a project from a shared directory with HTTPS", async () => {
     await must("agent local create --nodes 3 --share shop");
     await must("docker import busybox.tar busybox:1; docker save busybox:1 | agent image load -");
     await must("docker exec -i kubun-local-2 agent image import - second:1 <busybox.tar");
@@ -78,7 +78,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     await must("agent wait nodes --all --for condition=Ready --timeout 1m");
   });
 
-  test("a second cluster needs another name and other ports, and leaves nothing if it has none", async () => {
+  test("a second cluster needs its own name and ports, and a failed attempt leaves nothing behind", async () => {
     expect((await attempt("agent local create")).stderr).toContain("the cluster local exists");
     expect((await attempt("agent local create second")).stderr).toContain("a port is taken");
     expect(await must("docker ps -a; docker volume ls; docker network ls; cat .kube/config")).not.toContain(
@@ -93,7 +93,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     await eventually("no problems", () => must("agent status"), 120_000);
   });
 
-  test("delete asks first, and leaves nothing but the shared folder", async () => {
+  test("delete asks first, and leaves nothing but the shared directory", async () => {
     expect((await attempt("agent local delete")).code).toBe(1);
     await must("agent local delete --yes");
     expect(await must("docker ps -a; docker volume ls; docker network ls; cat .kube/config")).not.toContain(
@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     expect(await must("cat shop/index.html")).toBe("from the laptop\n");
   });
 
-  test("an image that cannot be pulled is named, and nothing is made", async () => {
+  test("an image that cannot be pulled is reported, and nothing is created", async () => {
     expect((await attempt("agent local create --image 127.0.0.1:1/none")).stderr).toContain(
       "127.0.0.1:1/none cannot be pulled",
     );

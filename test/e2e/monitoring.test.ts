@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     expect((await get("/pods", "metrics")).status).toBe(403);
   });
 
-  test("every family of the server and of the node has a help text, and a type that fits its name", async () => {
+  test("every metric family of the server and of the node has a help text, and a type that fits its name", async () => {
     const ofServer = await scrape("/metrics");
     expect(ofServer.get("etcd_server_proposals_committed_total")).toMatchObject([{ type: "counter" }]);
     expect(ofServer.get("kubun_event_loop_lag_seconds_count")).toHaveLength(2);
@@ -125,7 +125,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     await cluster.must(["delete", "pod", "busy", "--now"]);
   });
 
-  test("the series of upstream's alerts and dashboards have measured something", async () => {
+  test("the series that upstream's alerts and dashboards use have samples", async () => {
     const expected = {
       "/metrics": [
         "apiserver_client_certificate_expiration_seconds_sum",
@@ -148,7 +148,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     }
   });
 
-  test("a Service in kube-system opens a component's port to readers of /metrics, beside programs and host ports", async () => {
+  test("a Service in kube-system opens a component's port to readers of /metrics, alongside host processes and host ports", async () => {
     using _program = Bun.listen({ hostname: "0.0.0.0", port: 2381, socket: { data() {} } });
     const ports = [{ containerPort: 80, hostPort: 9153 }];
     const containers = [{ name: "app", image: busyboxImage, command: ["sleep", "1000"], ports }];

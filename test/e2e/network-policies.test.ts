@@ -78,7 +78,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
   const closes = (pod: string, address: string) =>
     eventually(`${pod} no longer reaches ${address}`, async () => !(await reaches(pod, address)));
 
-  test("default deny, then a label and a named port, also through a Service", async () => {
+  test("deny by default, then allow by label and named port, including through a Service", async () => {
     await opens("stranger", `${webIp}:8080`);
     await apply("default-deny", { podSelector: {}, policyTypes: ["Ingress"] });
     await closes("stranger", `${webIp}:8080`);
@@ -124,7 +124,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     }
   });
 
-  test("egress to a block with an exception, and to the name server", async () => {
+  test("allow egress to an IP block with an exception, and to DNS", async () => {
     const except = [`${webIp}/32`];
     const egress = [{ to: [{ ipBlock: { cidr: "10.42.0.0/16", except } }] }];
     await apply("out", { podSelector: { matchLabels: friend }, policyTypes: ["Egress"], egress });
@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     await opens("friend", `${webIp}:8080`);
   });
 
-  test("the rules stay when the process that owns them ends, and its successor goes on", async () => {
+  test("the rules remain when their process exits, and its successor takes over", async () => {
     const { pid } = cluster.agent!;
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
     const kubelet = children.find((child) => readFileSync(`/proc/${child}/cmdline`, "utf8").includes("part\0kubelet"));
@@ -149,7 +149,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     await closes("stranger", `${webIp}:8080`);
   });
 
-  test("rules that another program has removed come back, and go with the last policy", async () => {
+  test("rules that other software removed are restored, and are deleted with the last policy", async () => {
     for (const name of ownTables()) nft.commit(new NftBatch().deleteTable(name));
     await closes("stranger", `${webIp}:8080`);
     await cluster.must(["delete", "networkpolicy", "--all"]);

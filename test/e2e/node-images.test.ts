@@ -9,7 +9,7 @@ import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("a server with a worker", () => {
-  test("an image that is imported on one of them runs on the other, only nodes get its files, and the worker tells its status", async () => {
+  test("an image imported on one node runs on the other, only nodes can download it, and the worker reports its status", async () => {
     using segment = new Segment(2);
     await using stack = new AsyncDisposableStack();
     const [server, worker] = segment.machines.map(({ name, inside }) =>

@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     expect(await running()).toEqual(before);
   });
 
-  test("a node that is cut off from the leader only loses nothing", async () => {
+  test("a node that is partitioned only from the leader keeps its pods", async () => {
     const { stdout } = await first.cli(["member", "list", "-o", "json"]);
     const leader = JSON.parse(stdout).find(({ role }: { role: string }) => role === "leader").name;
     const victim = machines.find(({ name }) => name !== leader && name !== "m1")!;

@@ -7,7 +7,7 @@ import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, request } from "./harness.ts";
 import { buildSelf, selfImage } from "./images.ts";
 
-describe.skipIf(cannotRun(skipReason))("a part that fails", () => {
+describe.skipIf(cannotRun(skipReason))("a failing component", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(skipReason))("a part that fails", () => {
     });
   }
 
-  test("an HTTP proxy whose port is taken is a problem in the status, until the port is free", async () => {
+  test("an HTTP proxy whose port is taken is reported as a problem in the status, until the port is free", async () => {
     const problems = async () => {
       const { stdout } = await cluster.cli(["status", "-o", "json"]);
       return (JSON.parse(stdout) as Status).problems.filter(({ code }) => code === "PortUnavailable");

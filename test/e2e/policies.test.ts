@@ -14,7 +14,7 @@ spec:
 `;
 
 describe.skipIf(cannotRun(skipReason))("policies", () => {
-  test("refuse, warn and change from the next request on", async () => {
+  test("deny, warn and mutate starting with the next request", async () => {
     await using cluster = new Cluster();
     await cluster.start();
     await cluster.must(["apply", "-f", "examples/policies.yaml"]);

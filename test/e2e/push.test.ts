@@ -120,7 +120,7 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
     }
   });
 
-  test("an upload that breaks off, or has a wrong digest, leaves nothing", async () => {
+  test("an upload that breaks off, or has a wrong digest, leaves nothing behind", async () => {
     const headers = { authorization: `Bearer ${(await cluster.must(["create", "token", "ci"])).trim()}` };
     const url = `https://${host}/v2/a/blobs/uploads/?digest=sha256:${"0".repeat(64)}`;
     const options = { method: "POST", headers, tls: { rejectUnauthorized: false } };

@@ -251,7 +251,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     expectVolumes(worker, restored);
   });
 
-  test("real containers of a former server run on, and an excluded one gives up its addresses and keeps its images", async () => {
+  test("a former server's containers keep running, and an excluded node releases its addresses and keeps its images", async () => {
     await using cluster = new ThreeMachines(["--node-lease-duration-seconds", "60"]);
     await cluster.start();
     await cluster.spread();
@@ -289,7 +289,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     expect(readdirSync(join(third.dataDirectory, "runtime/images/records"))).toEqual(images);
   });
 
-  test("a restore for practice takes no worker from a cluster that works", async () => {
+  test("a practice restore takes no worker from a healthy cluster", async () => {
     await using real = node(1);
     await using worker = node(2);
     await using practice = node(3, "n1");

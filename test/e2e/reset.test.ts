@@ -127,7 +127,7 @@ describe.skipIf(cannotRun(skipReason))("agent reset", () => {
 });
 
 test.skipIf(cannotRun(skipReason))(
-  "agent up founds no cluster below a mount point of /etc/fstab that is empty",
+  "agent up does not bootstrap a cluster under an unmounted /etc/fstab mount point",
   async () => {
     const folder = testFolder();
     writeFileSync(join(folder, "fstab"), `# disks\nUUID=1234 ${folder}/ssd ext4 defaults,nofail 0 2\n`);

@@ -58,7 +58,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
   const addressOf = (name: string) =>
     cluster.must(["get", `service/${name}`, "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"]);
 
-  test("a LoadBalancer Service has the address of the node; the next one for its port waits and says for whom", async () => {
+  test("a LoadBalancer Service gets the node's address; a second Service on that port is pending and reports the conflict", async () => {
     await expose("front", 8088);
     await cluster.must(["wait", "service/front", "--for=jsonpath={.status.loadBalancer.ingress}", "--timeout=30s"]);
     const address = await addressOf("front");
@@ -101,7 +101,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
     cluster.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
   const fetchInside = (url: string) => runInPod("wget", "-qO-", url);
 
-  test("a deleted pod serves on while the Service has no other", async () => {
+  test("a terminating pod keeps serving while the Service has no other endpoint", async () => {
     await cluster.must([
       "run",
       "last",
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
     await cluster.must(["delete", "pod/last", "service/last", "--now"]);
   });
 
-  test("ClusterIPs are objects, and a further range gives addresses", async () => {
+  test("ClusterIPs are IPAddress objects, and can be allocated from an additional ServiceCIDR", async () => {
     const address = await cluster.must(["get", "service/web", "-o", "jsonpath={.spec.clusterIP}"]);
     expect(await cluster.must(["get", "ipaddress", address])).toContain("services/default/web");
     const { code, stderr } = await cluster.kubectl(["delete", "ipaddress", address]);
@@ -150,7 +150,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
     await cluster.must(["delete", "service/far", "servicecidr/more"]);
   });
 
-  test("a Service without selector leads to its Endpoints", async () => {
+  test("a Service without selector routes to its Endpoints", async () => {
     const ip = await cluster.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[0].status.podIP}"]);
     const metadata = { name: "elsewhere" };
     const subsets = [{ addresses: [{ ip }], ports: [{ port: 8080 }] }];

@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(skipReason))(`with a load average of ${load}`, () => {
     await keepsItsPods("m2", signal("SIGSTOP"), signal("SIGCONT"));
   });
 
-  test("a node that is cut off from the leader only keeps its pods", async () => {
+  test("a node that is partitioned only from the leader keeps its pods", async () => {
     const { stdout } = await first().cli(["member", "list", "-o", "json"]);
     const members = JSON.parse(stdout) as readonly { readonly name: string; readonly role: string }[];
     const leader = members.find(({ role }) => role === "leader")!.name;

@@ -152,7 +152,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     await cluster.start();
   });
 
-  test("that fails on its schedule is a problem, an Event and a metric, until the target is repaired", async () => {
+  test("that fails on its schedule is reported as a problem, an Event and a metric, until the target is repaired", async () => {
     await cluster.stop();
     using s3 = serveS3();
     const wrap = (command: readonly string[]) => [

@@ -33,7 +33,7 @@ interface Sample extends node.Traces {
 }
 
 describe.skipIf(cannotRun(skipReason))("soak", () => {
-  test(`${rounds} rounds of pods, writes and watches cost what the first ones did`, async () => {
+  test(`resource usage is stable over ${rounds} rounds of pods, writes and watches`, async () => {
     await using cluster = new Cluster();
     await cluster.start();
     await importBusybox(cluster);

@@ -70,7 +70,7 @@ describe.skipIf(cannotRun(skipReason))("workloads other than Deployments", () =>
   /** Each volume has a label in a dotfile next to it. */
   const volumes = () => entries().filter((path) => !basename(path).startsWith("."));
 
-  test("pods of a StatefulSet keep their data, and deleted claims leave no files", async () => {
+  test("pods of a StatefulSet keep their data, and deleted PVCs leave no files", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: database });
     await cluster.must(["rollout", "status", "sts/db", "--timeout=60s"]);
     const starts = () => volumes().map((path) => readFileSync(join(path, "starts"), "utf8"));

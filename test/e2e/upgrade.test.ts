@@ -116,7 +116,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
   });
 
   test(
-    "if the new program crashes on one node, all nodes go back",
+    "if the new binary crashes on one node, all nodes roll back",
     async () => {
       const before = podProcesses();
       // The file is read only at startup, so this simulates a new version that has dropped a setting.
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
   );
 
   test(
-    "all nodes get the new program although the command ends and the leader dies; pods and writes survive",
+    "all nodes get the new binary although the command exits and the leader dies; pods and writes survive",
     async () => {
       await healthy();
       const before = podProcesses();
@@ -166,7 +166,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
     timeoutMs,
   );
 
-  test("afterwards each node has its previous program and nothing else, and shows no token", async () => {
+  test("afterwards each node keeps only its previous binary, and exposes no token", async () => {
     for (const { program, dataDirectory, agent } of nodes) {
       const folder = join(dataDirectory, "upgrade");
       await eventually("the files are removed", async () => !existsSync(folder) || readdirSync(folder).length === 0);

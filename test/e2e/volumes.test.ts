@@ -186,7 +186,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
     await eventually("the disk is empty", async () => left().length === 0);
   });
 
-  test("of an NFS server that is not there are explained, and their pod can be deleted", async () => {
+  test("of an NFS server that is missing are explained, and their pod can be deleted", async () => {
     await apply(pod("nfs", { nfs: { server: "nowhere.invalid", path: "/export" } }));
     await eventually("the event", async () =>
       (await cluster.must(["get", "events"])).includes("cannot resolve the NFS server"),

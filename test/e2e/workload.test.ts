@@ -43,7 +43,7 @@ describe.skipIf(cannotRun(skipReason))("workload", () => {
     expect(await answering(url, 3)).toEqual(await podNames());
   });
 
-  test("the program has its dashboard and its documentation", async () => {
+  test("the binary serves the dashboard and the documentation", async () => {
     for (const site of ["/ui/", "/docs/", "/play/"])
       expect(await cluster.must(["get", "--raw", site])).toContain("<html");
   });
@@ -88,7 +88,7 @@ describe.skipIf(cannotRun(skipReason))("workload", () => {
     await cluster.must(["delete", "pod", "probe"]);
   });
 
-  test("a pod with users of its own has its volumes, its token, and a group for them", async () => {
+  test("a pod in a user namespace has its volumes, its token, and a group that owns them", async () => {
     const script = `set -e; id -u; cat /config/greeting /proc/self/uid_map; test -s $ACCOUNT/token
       echo fine > /scratch/file; stat -c %u:%g /scratch/file; wget -qO- http://web/`;
     const volumes = [

@@ -78,7 +78,7 @@ const json = async (...args: readonly string[]) => JSON.parse(await run([...args
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
 describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
-  test("put, get, del", async () => {
+  test("put, get and del work", async () => {
     await serve();
     expect(await run(["put", "a", "1"])).toBe("OK");
     expect(await run(["put", "a", "2", "--prev-kv"])).toBe("OK\na\n1");
@@ -109,7 +109,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     );
   });
 
-  test("txn", async () => {
+  test("txn runs transactions", async () => {
     await serve();
     await run(["put", "a", "1"]);
     const txn = 'value("a") = "1"\nversion("b") = "0"\n\nput b "2"\nget a\n\ndel a\n\n';
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["put", "/registry0", "x"])).toBe("OK");
   });
 
-  test("watch: from now, from the past, with previous values, until it is compacted", async () => {
+  test("watch streams current and past events, with previous values, until compaction", async () => {
     await serve();
     await write(storage, put("a/1", "1"));
     await write(storage, put("a/1", "2"));
@@ -149,7 +149,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["watch", "a/", "--prefix", "--rev", "2"])).toBe("exit 5: Error: watch is canceled by the server");
   });
 
-  test("watch: several on one stream, with progress", async () => {
+  test("several watches share one stream, with progress notifications", async () => {
     await serve();
     const watch = start(["watch", "-i"]);
     void watch.stdin.write("watch a\nwatch b c\n");
@@ -168,7 +168,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     await watch.exited;
   });
 
-  test("lease", async () => {
+  test("the lease commands work", async () => {
     await serve();
     const granted = await run(["lease", "grant", "30"]);
     const id = granted.match(/^lease ([0-9a-f]{16}) granted with TTL\(30s\)$/)?.[1];
@@ -186,7 +186,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["put", "a", "1", "--lease", "7fffffffffffffff"])).toContain("requested lease not found");
   });
 
-  test("a lease that keys of the Kubernetes API hang on is not revoked", async () => {
+  test("a lease attached to Kubernetes API keys cannot be revoked", async () => {
     await serve();
     await storage.leaseGrant({ id: 17, ttlSeconds: 60 });
     await write(storage, put("/registry/events/default/a", "event", { lease: 17 }));
@@ -194,7 +194,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await contents(storage)).toHaveLength(1);
   });
 
-  test("compaction", async () => {
+  test("compaction discards old revisions", async () => {
     await serve();
     for (let i = 0; i < 4; i++) await write(storage, put("a", `${i}`));
     expect(await run(["compaction", "4"])).toBe("compacted revision 4");
@@ -206,7 +206,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     );
   });
 
-  test("endpoint, member, alarm, defrag, auth", async () => {
+  test("the endpoint, member, alarm, defrag and auth commands respond", async () => {
     await serve();
     await write(storage, put("a", "1"));
     const endpoint = `https://127.0.0.1:${server.port}`;
@@ -241,7 +241,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["user", "list"])).toBe("exit 1: Error: etcdserver: authentication is not enabled");
   });
 
-  test.skipIf(cannotRun(noLongRun))("check perf", async () => {
+  test.skipIf(cannotRun(noLongRun))("check perf runs", async () => {
     await serve();
     const child = start(["check", "perf", "--load", "s"]);
     const seen = await new Response(child.stdout).text();

@@ -64,7 +64,7 @@ function expectOnlyTheFirst([first, ...others]: readonly (number | string)[]): v
 }
 
 describe("TLS", () => {
-  test.skipIf(cannotRun(noTool("etcd")))("etcd wants a client certificate", async () => {
+  test.skipIf(cannotRun(noTool("etcd")))("etcd requires a client certificate", async () => {
     const tls = {
       cert: certificates.file("server.pem"),
       key: certificates.file("server.key"),
@@ -74,7 +74,7 @@ describe("TLS", () => {
     expectOnlyTheFirst(await reachInAllWays(etcd.endpoint));
   });
 
-  test("our server wants one, too; a server certificate for another name is refused", async () => {
+  test("kubun's server requires a client certificate; a server certificate for another name is refused", async () => {
     const storage = createMemoryStorage(world);
     const serve = (pair: TestCertificates["server"], address: string) =>
       serveEtcd({

@@ -40,7 +40,7 @@ const account: UserInfo = {
 
 const rssBefore = process.memoryUsage.rss();
 
-test.each(seeds)("seed %d", async (seed) => {
+test.each(seeds)("random API requests violate no invariant (seed %d)", async (seed) => {
   const errors: string[] = [];
   // `isOneOfSeveral` leaves background writes, such as APIService updates, to other servers, so only requests cause
   // writes.

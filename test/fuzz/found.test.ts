@@ -57,7 +57,7 @@ describe("invalid pods are refused as invalid, and not with 500", () => {
     expect([code, body.reason]).toEqual([422, "Invalid"]);
   });
 
-  test("a priority class with the name of a property of all JavaScript objects", async () => {
+  test("a priorityClassName that is an inherited JavaScript property is not found", async () => {
     await using api = await start();
     const { code, body } = await api.call("POST", pods, pod("p", { priorityClassName: "constructor" }));
     expect([code, body.message]).toEqual([403, expect.stringContaining("no PriorityClass with name constructor")]);
@@ -128,7 +128,7 @@ describe("YAML", () => {
   });
 });
 
-describe("exec, attach and port-forward over a WebSocket need more than the right to read", () => {
+describe("exec, attach and port-forward over a WebSocket need more than permission to read", () => {
   const account: UserInfo = {
     username: "system:serviceaccount:default:default",
     groups: ["system:serviceaccounts", "system:serviceaccounts:default"],
@@ -175,7 +175,7 @@ test("an object with only a name is accepted or refused with a message, for ever
   expect(codes).toEqual(new Map());
 });
 
-describe("what a Go client could not read is not stored", () => {
+describe("values that a Go client cannot decode are not stored", () => {
   const json = { headers: { "content-type": "application/json" } };
 
   test.each(["9223372036854775808", "-9223372036854775809"])("the integer %s", async (number) => {

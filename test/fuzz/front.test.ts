@@ -95,7 +95,7 @@ async function say(text: string | Uint8Array, options: Parameters<typeof open>[0
 
 const codes = (text: string): readonly string[] => [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map((match) => match[1]!);
 
-describe("ambiguous requests are one request or none", () => {
+describe("an ambiguous request", () => {
   test.each([
     [
       "content-length and chunked",
@@ -137,7 +137,7 @@ describe("ambiguous requests are one request or none", () => {
       "an endless chunk size",
       `POST /version HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${"f".repeat(40)}\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n`,
     ],
-  ])("%s", async (_, text) => {
+  ])("with %s is never parsed as two requests", async (_, text) => {
     const received = codes(await say(text, { isAdmin: true }));
     // Some servers read the last bytes as a body and others as a request. This server must never read them as a
     // request.
@@ -151,18 +151,18 @@ describe("ambiguous requests are one request or none", () => {
     ["no host", "GET /version HTTP/1.1\r\n\r\n"],
     ["HTTP/0.9", "GET /version\r\n\r\n"],
     ["HTTP/9.9", "GET /version HTTP/9.9\r\nHost: x\r\n\r\n"],
-    ["a method of nonsense", "\u0000\u0001\u0002 / HTTP/1.1\r\nHost: x\r\n\r\n"],
+    ["an invalid method", "\u0000\u0001\u0002 / HTTP/1.1\r\nHost: x\r\n\r\n"],
     ["a null in a header", "GET /version HTTP/1.1\r\nHost: x\r\nA: b\u0000c\r\n\r\n"],
     ["TLS in TLS", "\u0016\u0003\u0001\u0002\u0000\u0001\u0000\u0001\u00fc\u0003\u0003"],
     ["CONNECT", "CONNECT other:443 HTTP/1.1\r\nHost: other:443\r\n\r\n"],
     ["a path without a slash", "GET version HTTP/1.1\r\nHost: x\r\n\r\n"],
-  ])("%s", async (_, text) => {
+  ])("with %s is not served", async (_, text) => {
     const received = await say(text, { isAdmin: true });
     expect(received).not.toContain("gitVersion");
     expect(await version()).toBe(200);
   });
 
-  test("an upgrade whose Host breaks out of the authority", async () => {
+  test("an upgrade cannot change its path through a malformed Host header", async () => {
     const head =
       "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
     for (const host of ["x/api/v1/namespaces/kube-system/secrets?", "x#", "a@b", "[", ""]) {
@@ -200,7 +200,7 @@ describe("large and many requests", () => {
     expect(await version()).toBe(200);
   });
 
-  test("a body with a Content-Length of 10 GB", async () => {
+  test("a body with a Content-Length of 10 GB gets 413", async () => {
     const text =
       "POST /api/v1/namespaces HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 10000000000\r\n\r\n{";
     const received = await say(text, { isAdmin: true });
@@ -208,7 +208,7 @@ describe("large and many requests", () => {
     expect(await version()).toBe(200);
   });
 
-  test("a chunked body without end", async () => {
+  test("an endless chunked body is rejected", async () => {
     const socket = await open({ isAdmin: true });
     let received = "";
     socket.on("data", (chunk: Buffer) => (received += chunk.toString()));
@@ -227,7 +227,7 @@ describe("large and many requests", () => {
     expect(await version()).toBe(200);
   });
 
-  test("2,000 idle connections", async () => {
+  test("the server keeps responding with 2,000 idle connections", async () => {
     const sockets: TLSSocket[] = [];
     for (let batch = 0; batch < 40; batch++)
       sockets.push(...(await Promise.all(Array.from({ length: 50 }, () => open()))));
@@ -236,7 +236,7 @@ describe("large and many requests", () => {
     await until(() => descriptors() <= fdsBefore + 4);
   });
 
-  test("500 connections that end before the TLS handshake", async () => {
+  test("the server survives 500 connections that close before the TLS handshake", async () => {
     const sockets = await Promise.all(
       Array.from({ length: 500 }, async () => {
         const socket = connectTcp({ host: "127.0.0.1", port: front.port });
@@ -259,7 +259,7 @@ describe("large and many requests", () => {
     await until(() => descriptors() <= fdsBefore + 4);
   });
 
-  test("resets during watches and large responses", async () => {
+  test("the server survives resets during watches and large responses", async () => {
     for (let round = 0; round < 20; round++) {
       const sockets = await Promise.all(Array.from({ length: 20 }, () => open({ isAdmin: true })));
       for (const socket of sockets) {
@@ -273,7 +273,7 @@ describe("large and many requests", () => {
     await until(() => descriptors() <= fdsBefore + 4);
   });
 
-  test("a client that requests 500 large responses and reads none", async () => {
+  test("the server survives a client that requests 500 large responses and reads none", async () => {
     const socket = await open({ isAdmin: true });
     socket.pause();
     const before = residentBytes();
@@ -320,7 +320,7 @@ describe("HTTP/2", () => {
     ["settings of a wrong length", Buffer.concat([preface, frame(4, 0, 0, Buffer.from([1, 2, 3]))])],
     ["broken header compression", Buffer.concat([preface, settings, frame(1, 5, 1, Buffer.alloc(50, 0xff))])],
     ["continuation without headers", Buffer.concat([preface, settings, frame(9, 4, 1, headers)])],
-  ])("%s", async (_, bytes) => {
+  ])("the server survives %s", async (_, bytes) => {
     await say(bytes, { alpn: "h2", isAdmin: true });
     expect(await version()).toBe(200);
   });
@@ -344,7 +344,7 @@ describe("HTTP/2", () => {
 
   const bound = 150 * 1024 * 1024;
 
-  test("streams that are opened and reset at once", async () => {
+  test("the server survives a rapid reset attack", async () => {
     const cancel = Buffer.from([0, 0, 0, 8]);
     const growth = await flood((index) => {
       const stream = index * 2 + 1;
@@ -353,15 +353,15 @@ describe("HTTP/2", () => {
     expect(growth).toBeLessThan(bound);
   });
 
-  test("pings without end", async () => {
+  test("the server survives a PING flood", async () => {
     expect(await flood(() => frame(6, 0, 0, Buffer.alloc(8)), 100_000)).toBeLessThan(bound);
   });
 
-  test("settings without end", async () => {
+  test("the server survives a SETTINGS flood", async () => {
     expect(await flood(() => settings, 100_000)).toBeLessThan(bound);
   });
 
-  test("headers that continue without end", async () => {
+  test("the server survives a CONTINUATION flood", async () => {
     const filler = Buffer.concat([
       Buffer.from([0x00, 1, 0x61, 0x7f, 0x80 + 73, 0x07]),
       Buffer.alloc(1_100, 0x62),
@@ -370,7 +370,7 @@ describe("HTTP/2", () => {
     expect(growth).toBeLessThan(bound);
   });
 
-  test("thousands of streams whose bodies never come", async () => {
+  test("the server survives thousands of streams whose bodies never arrive", async () => {
     const post = Buffer.concat([Buffer.from([0x83]), headers.subarray(1)]);
     expect(await flood((index) => frame(1, 4, index * 2 + 1, post), 10_000)).toBeLessThan(bound);
   });

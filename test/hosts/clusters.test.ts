@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
   );
 
   test(
-    "with a tunnel between them let no pod write into it, also not through a second address",
+    "with a tunnel between them let no pod inject packets into it, even through a second address",
     async () => {
       await using hosts = await twoHosts({ behindRouter: 2 });
       const { first, second } = hosts;
@@ -101,7 +101,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
   );
 
   test(
-    "whose first cards have one address, as with Vagrant, are refused with a remedy, and so is a LAN in the range of the pods",
+    "whose first NICs share an address, as with Vagrant, are rejected with a remedy, as is a LAN that overlaps the pod CIDR",
     async () => {
       await using hosts = await twoHosts();
       const { first, second } = hosts;
@@ -131,7 +131,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
 });
 
 test.skipIf(cannotRun(skipReason))(
-  "three servers and a worker get over a server that is cut off, a power failure, and new addresses for all",
+  "three servers and a worker recover from a partitioned server, a power failure, and new addresses for all",
   async () => {
     using segment = new Segment(4);
     await using stack = new AsyncDisposableStack();

@@ -22,7 +22,7 @@ import { expectWebhookOn } from "./webhook.ts";
 const subnets = { m1: "10.42.201.0/24", m2: "10.42.202.0/24" };
 const poolAddress = "192.168.78.200";
 
-describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("a foreign pod network", () => {
+describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("a third-party pod network", () => {
   profile("carries Services, DNS, Ingresses, webhooks and streams between two nodes", async (sites) => {
     await installReferencePlugins();
     const first = sites.host(await withOwnConfiguration(sites.internet.machine()), "--pod-network", "cni");

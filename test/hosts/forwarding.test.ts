@@ -23,7 +23,7 @@ async function startContainer(host: Host): Promise<string> {
   return (await host.sh("docker inspect --format '{{.State.Pid}}' web")).trim();
 }
 
-describe.skipIf(cannotRun(skipReason))("a node is no open router, and Docker works", () => {
+describe.skipIf(cannotRun(skipReason))("a node is not an open router, and Docker works", () => {
   test.each(["kubun", "Docker"])("if %s starts first", async (first) => {
     await using _settings = await coverSettings();
     await using outside = Bun.serve({ port: 0, fetch: () => new Response("outside\n") });

@@ -152,7 +152,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
   );
 
   test(
-    "lost keys and files, and the failure of the last start",
+    "reports lost keys and files, and the failure of the last start",
     async () => {
       await using hosts = await startHosts(1);
       const { first } = hosts;
@@ -190,7 +190,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
   );
 
   test(
-    "firewalls that leave open connections alone, and a full conntrack table",
+    "reports firewalls that block only new connections, and a full conntrack table",
     async () => {
       await using hosts = await startHosts(2);
       const { first, second } = hosts;
@@ -230,7 +230,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
   );
 
   test(
-    "mistakes of an administrator: a dead webhook, a forgotten cordon, and a deleted default class",
+    "reports a dead webhook, a forgotten cordon, and a deleted default class",
     async () => {
       await using hosts = await startHosts(1);
       const { first } = hosts;
@@ -272,7 +272,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
   );
 
   test(
-    "a lost backup password, and a saved host path on another disk that is deleted",
+    "reports a lost backup password, and a saved host path on another disk that is deleted",
     async () => {
       await using hosts = await startHosts(1);
       const { first } = hosts;

@@ -32,7 +32,7 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     await carryOut(host, remedy ?? commandIn(printed));
   }
 
-  test.each(Object.keys(profiles))("%s", async (name) => {
+  test.each(Object.keys(profiles))("%s runs a working node", async (name) => {
     const { before, afterStart, changes = [], rules, closesPorts } = profiles[name]!;
     await using _settings = await coverSettings();
     using segment = new Segment(1);
@@ -63,7 +63,7 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     expect(lines).toEqual(rulesBefore!.split("\n"));
   });
 
-  test("a LAN in the range of the pods is refused before anything changes", async () => {
+  test("a LAN that overlaps the pod CIDR is refused before anything changes", async () => {
     using segment = new Segment(1);
     await using host = new Host(segment.machines[0]!);
     await host.sh("ip address add 10.42.0.50/24 dev eth0");

@@ -19,7 +19,7 @@ import { cannotRun, noRoot } from "../support/skip.ts";
 const { log } = createSystemWorld({ level: "error" });
 const prefixes = { IPv4: (net: number) => `10.${net}.0.`, IPv6: (net: number) => `fd00:${net}::` };
 
-describe.skipIf(cannotRun(noRoot))("the program nft", () => {
+describe.skipIf(cannotRun(noRoot))("the nft command", () => {
   test.each([...ipFamilies])(
     "reads back the rules of Services, pods, tunnels, DNS and policies for %s",
     async (family) => {

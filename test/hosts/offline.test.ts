@@ -24,9 +24,9 @@ import { offlineApplication, secretText, virtualIp } from "./offline-application
 const offlineMs = isLongRun ? 300_000 : 0;
 const testMs = 600_000 + offlineMs;
 
-describe.skipIf(cannotRun(skipReason))("a node without its servers", () => {
+describe.skipIf(cannotRun(skipReason))("offline mode", () => {
   test(
-    "that is a worker serves after a restart and two reboots, runs no pod twice, and catches up",
+    "a worker serves after a restart and two reboots, runs no pod twice, and catches up",
     async () => {
       await using shop = new Shop(await coverSettings());
       const { server, edge } = shop;
@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("a node without its servers", () => {
   );
 
   test(
-    "that is a server and keeps its pods serves after a reboot, and loses none of them",
+    "a server that keeps its pods serves after a reboot, and loses none of them",
     async () => {
       await using shop = new Shop(await coverSettings());
       const { server, edge } = shop;

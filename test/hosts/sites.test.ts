@@ -15,7 +15,7 @@ import { profile, type Sites } from "./sites.ts";
 const identitiesOfPods = (sites: Sites) =>
   sites.kubectl("get", "pods", "-o", "jsonpath={..metadata.uid} {..deletionTimestamp} {..containerID}");
 
-describe.skipIf(cannotRun(skipReason))("sites", () => {
+describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () => {
   profile("a server behind one-to-one NAT, whose names can be changed", async (sites) => {
     const cloud = await sites.internet.site("cloud");
     const outside = cloud.router.address;

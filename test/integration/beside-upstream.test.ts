@@ -21,7 +21,7 @@ const comparison: Comparison = {
   conditions: ["R&D's machine"],
 };
 
-test("a row meets its goal through its lead or its share of the baseline, unless upstream wins a round", () => {
+test("a benchmark meets its goal by its speedup or its share of the baseline, unless upstream wins a round", () => {
   const table = formatTables(reportOf(comparison)).replace(/ +/g, " ");
   expect(table).toContain("| start → API ready | 0.5 s (0.4–0.9) | 4 s | | 8 × (4.4–10) | | met |");
   expect(table).toContain("| 0.1 s (0.1–2) | 1 s | | 10 × (0.5–10) | | **missed** |");
@@ -33,7 +33,7 @@ test("a row meets its goal through its lead or its share of the baseline, unless
   expect(table).toContain("kubun met the goal in 0 of 1 measurements. It matched or beat upstream in every round.");
 });
 
-test("the chart shows the row in which kubun is behind, and the conditions", () => {
+test("the chart shows the benchmark in which kubun is slower, and the test conditions", () => {
   const chart = drawChart(comparison);
   expect(chart).toMatch(/<rect(?=[^>]* width="[1-9])(?=[^>]* fill="#d1242f")[^>]* aria-label="0\.8×"/);
   expect(chart).toContain(">0.8×</text>");

@@ -126,7 +126,7 @@ test("the flag is part of the command line and of the configuration", async () =
   expect(withFlag.resolveConfig({ pidFile: "/run/agent.pid" })).toMatchObject({ pidFile: "/run/agent.pid" });
 });
 
-test("the component starts after what it needs, and reports its health", async () => {
+test("the component starts after its dependencies, and reports its health", async () => {
   const load = (path: string) => import(join(copy, "src/app", path));
   const { serverComponents } = await import(join(copy, "cmd/agent/server.ts"));
   const { revisionLog } = await load("server/store/revision-log.ts");

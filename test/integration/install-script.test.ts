@@ -54,7 +54,7 @@ describe("install.sh", () => {
     expect(stdout).toBe("[install][--label][a=b c][*][]");
   });
 
-  test("takes a single program", async () => {
+  test("accepts a single binary", async () => {
     expect((await install("--from", program, "--sha256", sumOf(echo))).stdout).toBe("[install]");
   });
 
@@ -109,7 +109,7 @@ describe("the release of agent upgrade", () => {
     );
   };
 
-  test("has the programs that the nodes need", async () => {
+  test("contains the binaries that the nodes need", async () => {
     expect(await read(both.folder)).toEqual(["amd64", "arm64"]);
     expect(await read(`${both.url}/`, both.sha256, new Set(["arm64"]))).toEqual(["arm64"]);
     expect(await read(programUrl, sumOf(elf(183)))).toEqual(["arm64"]);
@@ -188,7 +188,7 @@ const noTools = ["curl", "openssl"].map((program) => !Bun.which(program) && `${p
 describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $name", ({ name, program, accept }) => {
   const make = (kind: string, key: KeyObject | undefined) => signedRelease(`${name.at(0)}-${kind}`, program, key);
 
-  test("of the own key is enough, also over plain HTTP", async () => {
+  test("by the built-in key is sufficient, even over plain HTTP", async () => {
     const { folder, url } = await make("good", owner);
     for (const source of [folder, url]) await accept(source, {});
     await expect(accept(url, { publicKey: formatPublicKey(forger) })).rejects.toThrow("may be forged");
@@ -215,7 +215,7 @@ describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $
     await expect(accept(changed.url, {})).rejects.toThrow("may be forged");
   });
 
-  test("does not cover a program that was changed", async () => {
+  test("does not cover a modified binary", async () => {
     const { folder } = await make("patched", owner);
     appendFileSync(join(folder, `agent-linux-${architecture}`), "#");
     await expect(accept(folder, {})).rejects.toThrow("it is corrupt");

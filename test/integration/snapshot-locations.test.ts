@@ -27,7 +27,7 @@ describe("a file", () => {
     expect([readFileSync(path, "utf8"), filesBeside(path)]).toEqual(["new", ["a.db", "a.db.tmp"]]);
   });
 
-  test("that appears during the write stays", async () => {
+  test("that appears during the write is not overwritten", async () => {
     const path = newFile();
     function* racing() {
       writeFileSync(path, "other");

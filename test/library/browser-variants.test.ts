@@ -15,7 +15,7 @@ import { createKey } from "#lib/pki/index.ts";
 
 const bytes = Uint8Array.from({ length: 1_000 }, (_, at) => at * 7);
 
-test("checksums, hashes and compression agree", async () => {
+test("checksums, hashes and compression agree between the server and browser implementations", async () => {
   for (const data of [bytes, "한글"]) expect(portableCrc.crc32(data, 0xdead_beef)).toBe(crc32(data, 0xdead_beef));
   expect(portableHash.storageVersionHash("/v1/Pod")).toBe(storageVersionHash("/v1/Pod"));
   for (const algorithm of ["SHA-1", "SHA-256"] as const)
@@ -23,7 +23,7 @@ test("checksums, hashes and compression agree", async () => {
   expect(Bun.gunzipSync(new Uint8Array(await gzip(bytes)))).toEqual(bytes);
 });
 
-test.each(["web-1", "한글 이름", "日本語", "e\u0301", "🚀"])("the widths of %s agree", (text) => {
+test.each(["web-1", "한글 이름", "日本語", "e\u0301", "🚀"])("server and browser agree on the width of %s", (text) => {
   expect(portableWidth.widthOf(text)).toBe(widthOf(text));
 });
 
@@ -33,7 +33,7 @@ test.each([
   ["a server", { privateKeyPem: nativeKey.key, publicKeyPem: nativeKey.publicKey }],
   ["a browser", createTokenKeys()],
 ])(
-  "with the key of %s, each signature accepts the tokens of the other, and no forgery",
+  "with the key of %s, both implementations accept each other's tokens and reject forgeries",
   (_, { privateKeyPem, publicKeyPem }) => {
     const native = createTokenSignature({ issuer: "", privateKeyPem, publicKeyPem });
     const portable = portableSignature.createTokenSignature({ issuer: "", privateKeyPem, publicKeyPem });

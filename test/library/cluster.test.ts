@@ -9,7 +9,7 @@ const web: Image = ({ serve, pod }) => serve(8080, async (request) => new Respon
 const inDefault = (name: string) => ({ namespace: "default", name });
 
 describe("objects", () => {
-  test("a document waits for the kind and the namespace before it, also if the controllers are slow", async () => {
+  test("a document waits for the kind and the namespace before it, even if the controllers are slow", async () => {
     let delay = (): Promise<void> | undefined => undefined;
     await using cluster = await start({
       onMessage: ({ from }) => (from.component === "controller" ? delay() : undefined),
@@ -50,7 +50,7 @@ describe("objects", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("mistakes are named", async () => {
+  test("invalid input produces descriptive errors", async () => {
     await expect(start({ node: 3 } as ClusterOptions)).rejects.toThrow("unknown option node");
     await expect(start({ nodes: 1, servers: 3 })).rejects.toThrow("cannot include");
     await expect(start({ nodes: [{ name: "Not a name" }] })).rejects.toThrow("Not a name");
@@ -66,7 +66,7 @@ describe("objects", () => {
     await expect(missing()).rejects.toThrow("has been stopped");
   });
 
-  test("a corrected image does not wait for the back-off of the wrong one", async () => {
+  test("a corrected image does not wait for the backoff of the wrong one", async () => {
     await using cluster = await start({ images: { wbe: "missing" } });
     await cluster.apply(podOf("web", { image: "wbe" }));
     await cluster.clock.advance("6m");
@@ -76,7 +76,7 @@ describe("objects", () => {
     expect(cluster.clock.now().getTime() - correctedAt).toBeLessThan(2_000);
   });
 
-  test("a change of an answer does not reach the cluster", async () => {
+  test("mutating a returned object does not change the cluster", async () => {
     await using cluster = await start();
     const made = await cluster.client.create(resources.configMaps, { metadata: inDefault("a"), data: { a: "1" } });
     made.data!["a"] = "2";
@@ -201,7 +201,7 @@ describe("containers", () => {
 });
 
 describe("the network", () => {
-  test("leads through DNS, Services, node ports and Ingresses to ready pods", async () => {
+  test("routes through DNS, Services, node ports and Ingresses to ready pods", async () => {
     await using cluster = await start({ nodes: 2, images: { web } });
     const backend = { service: { name: "web", port: { number: 80 } } };
     const rules = [{ host: "shop.example", http: { paths: [{ path: "/cart", pathType: "Prefix", backend }] } }];
@@ -221,7 +221,7 @@ describe("the network", () => {
     expect((await cluster.visit("http://shop.example/other")).status).toBe(404);
   });
 
-  test("says once that it enforces no policy", async () => {
+  test("warns once that it does not enforce NetworkPolicies", async () => {
     const messages: string[] = [];
     await using cluster = await start({
       nodes: 2,
@@ -291,7 +291,7 @@ describe("nodes", () => {
     expect(() => minority[0]!.partition(["node-4"] as never)).toThrow("takes a list of nodes");
   });
 
-  test("after a reboot, a kubelet with slow writes reports the end of the former container, and then rests", async () => {
+  test("after a reboot, a kubelet with slow writes reports the previous container's exit, and then stops writing", async () => {
     const held: (() => void)[] = [];
     let isSlow = false;
     await using cluster = await start({
@@ -340,7 +340,7 @@ describe("nodes", () => {
     await readyPods(cluster, 1);
   });
 
-  test("after each reboot, the previous log is that of the run before", async () => {
+  test("after each reboot, the previous log comes from the preceding run", async () => {
     let runs = 0;
     const counter: Image = (container) => {
       container.log(`run ${++runs}`);
@@ -357,7 +357,7 @@ describe("nodes", () => {
     }
   });
 
-  test("a node that has lost one link is still visited", async () => {
+  test("a node partitioned from another node still serves its node port", async () => {
     await using cluster = await start({ nodes: 2, images: { web } });
     const ports = [{ port: 8080, nodePort: 30_080 }];
     await cluster.apply([podOf("web", {}, { nodeName: "node-2" }), serviceOf("web", { type: "NodePort", ports })]);
@@ -372,11 +372,11 @@ describe("nodes", () => {
     [{ nodes: [{ cpus: -1 }] }, "cpus must be a positive number"],
     [{ startTime: "today" }, "startTime must be a valid Date"],
     [{ images: { web: 3 } }, "the image web must be a function"],
-  ])("none starts with the options %j", async (options, message) => {
+  ])("no node starts with the options %j", async (options, message) => {
     await expect(start(options as ClusterOptions)).rejects.toThrow(message);
   });
 
-  test("a new one takes the pod that fitted nowhere", async () => {
+  test("a new node runs the pod that was unschedulable", async () => {
     await using cluster = await start();
     await cluster.apply(podOf("large", { resources: { requests: { cpu: "10" } } }));
     await cluster.addNode({ name: "big", cpus: 16 });

@@ -6,7 +6,7 @@ import { deploymentOf, podOf, podsOf, readyPods } from "./objects.ts";
 const start = (options: ClusterOptions) => startCluster({ paused: true, seed: 1, ...options });
 const lineOf = ({ from, to, verb, resource }: Message) => `${from.component} → ${to.component}: ${verb} ${resource}`;
 
-test("the messages lead from a Deployment to a running container", async () => {
+test("the messages trace the steps from a Deployment to a running container", async () => {
   const lines: string[] = [];
   await using cluster = await start({ nodes: 2, onMessage: (message) => void lines.push(lineOf(message)) });
   await cluster.apply(deploymentOf(1, "web"));

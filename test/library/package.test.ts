@@ -67,7 +67,7 @@ test(
 );
 
 test(
-  "Node collects stopped clusters",
+  "Node.js garbage-collects stopped clusters",
   async () => {
     const script = [
       resolve("bench/support/library-in-node.mjs"),
@@ -92,7 +92,7 @@ test(
 );
 
 test(
-  "TypeScript knows the types",
+  "TypeScript resolves the package's types",
   async () => {
     const code = `import { resources, startCluster } from "@kubun/cluster";
     await using cluster = await startCluster({ images: { a: ({ sleep }) => sleep("1s") } });

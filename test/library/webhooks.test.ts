@@ -39,7 +39,7 @@ test("a webhook runs in a pod", async () => {
   await expect(cluster.apply(secret)).rejects.toThrow("no secrets here");
 });
 
-test("a jump of the clock waits for a webhook outside", async () => {
+test("advancing the clock waits for an external webhook", async () => {
   const content = { commonName: "hook", nowMs: Date.now(), validDays: 1 };
   const authority = await createCa({ ...content, commonName: "authority" });
   const { certificate: cert, key } = await issueCertificate(authority, {

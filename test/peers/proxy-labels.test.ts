@@ -53,7 +53,7 @@ function startDocker({ services }: LabelCase) {
 }
 
 describe.skipIf(cannotRun(!Bun.which("traefik") && "traefik is not installed"))("Traefik 3", () => {
-  test.each([...traefikCases])("$name", async (each) => {
+  test.each([...traefikCases])("routes as the test case expects: $name", async (each) => {
     const [http = 0, https = 0] = freePorts(2);
     using _backends = startBackends(each);
     using docker = startDocker(each);
@@ -94,7 +94,7 @@ function caddyfileOf({ services }: LabelCase, port: number): string {
 }
 
 describe.skipIf(cannotRun(noTool("caddy")))("Caddy", () => {
-  test.each([...caddyCases])("$name", async (each) => {
+  test.each([...caddyCases])("routes as the test case expects: $name", async (each) => {
     const [http = 0] = freePorts(1);
     const folder = testFolder();
     writeFileSync(join(folder, "Caddyfile"), caddyfileOf(each, http));

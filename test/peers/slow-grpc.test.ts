@@ -30,7 +30,7 @@ describe.skipIf(cannotRun(!program && "slow-server is not built"))("a call that 
   afterAll(() => server.kill());
 
   test.concurrent(
-    "is cancelled on a connection with pings, which shows that the server enforces its limit",
+    "is canceled on a connection with pings, which shows that the server enforces its limit",
     async () => {
       const address = { hostname: "127.0.0.1", port, tls: undefined };
       const connection = await connectGrpc({ world: { clock }, ...address, onClosed: () => undefined });

@@ -46,11 +46,11 @@ const literals = joined([..."0018_.-+eExXoOf:~y", "0b1", "99999999", "inf", "No"
 /** Listed in docs/reference/differences.md. */
 const hasTaggedEmptyKey = (text: string): boolean => /!t (&x|\s)*:/.test(text);
 
-describe.skipIf(cannotRun(!program && "yaml-reader is not built"))("beside sigs.k8s.io/yaml", () => {
+describe.skipIf(cannotRun(!program && "yaml-reader is not built"))("sigs.k8s.io/yaml", () => {
   test.each([
     ["syntax", syntax],
     ["literals", literals],
-  ])("each document with random %s that it accepts has the same value", (_, values) => {
+  ])("parses documents with random %s to the same values as kubun", (_, values) => {
     const documents = fc
       .sample(
         values.filter((value) => !hasTaggedEmptyKey(value)),
@@ -65,7 +65,7 @@ describe.skipIf(cannotRun(!program && "yaml-reader is not built"))("beside sigs.
       expect([document, readWithKubun(document)]).toEqual([document, result]);
   });
 
-  test("it reads the strings that kubun writes", () => {
+  test("reads the strings that kubun writes", () => {
     const texts = fc.sample(fc.oneof(syntax, literals, joined([..."a\n\u0085\u2028\ufeff😀"])), 10_000);
     const values = texts.map((text) => ({ [text]: text }));
     for (const [index, result] of readWithGo(values.map(dumpYaml)).entries())

@@ -50,7 +50,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   });
 
   test(
-    "the slow motion tells the story of a Deployment, and the pod has no node while its binding waits",
+    "slow motion shows each step of a Deployment, and the pod has no node while its binding waits",
     async () => {
       await using tab = await open("#parts");
       const captions: string[] = [];
@@ -171,7 +171,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
-    "the picture shows owners and endpoints, and a solved lesson is remembered",
+    "the diagram shows owners and endpoints, and a solved lesson is remembered",
     async () => {
       await using tab = await open("#why");
       const objects = tab.page.getByRole("list", { name: tab.t.objects });
@@ -240,7 +240,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
-    "the cluster goes on while the page gets no timers and no frames, as in a hidden tab",
+    "the cluster continues while the page gets no timers and no frames, as in a hidden tab",
     async () => {
       await using tab = await open("#leader");
       const leader = await tab.leader();

@@ -7,7 +7,7 @@ test("all scripts together are below 1.55 MB with gzip", () => {
   expect(compressedScriptBytes(site)).toBeLessThan(1_550_000);
 });
 
-test("no script uses Bun, as a component would that lacks defineHostComponent or onHost", () => {
+test("no script uses the Bun API, which would indicate a missing defineHostComponent or onHost", () => {
   const uses = [...site.files].flatMap(
     ([name, text]) => (name.endsWith(".js") && String(text).match(/\bBun\.\w+/g)) || [],
   );
@@ -15,7 +15,7 @@ test("no script uses Bun, as a component would that lacks defineHostComponent or
   expect(uses.filter((use) => use !== "Bun.version")).toEqual([]);
 });
 
-test("no script imports a module of the system, and no policy allows a connection", () => {
+test("no script imports a system module, and no content security policy allows a connection", () => {
   const importsOf = (text: string) => new Bun.Transpiler({ loader: "js" }).scanImports(text).map(({ path }) => path);
   const imports = [...site.files].flatMap(([name, text]) => (name.endsWith(".js") ? importsOf(text as string) : []));
   expect(imports.filter((path) => !site.files.has(path.replace("./", "assets/")))).toEqual([]);

@@ -37,7 +37,7 @@ test("output becomes a file, ages follow the clock of the cluster, and a watch c
   expect((await watch).code).toBe(130);
 });
 
-test("the pods of a tab are limited, and an Event says so", async () => {
+test("the pods of a tab are limited, and an Event reports it", async () => {
   await using learner = await Headless.open({ lesson: "real-cluster" });
   await learner.type("kubectl cordon node-1 node-2 node-3; kubectl scale deployment shop --replicas 100000");
   const isLimited = async () => (await learner.type("kubectl get replicasets -o yaml")).includes("is limited to");

@@ -17,17 +17,17 @@ async function run(command: readonly string[]): Promise<unknown> {
   return stdout === "" ? stderr : JSON.parse(stdout);
 }
 
-test("Bun", async () => {
+test("the portable code runs on Bun", async () => {
   expect(await run([process.execPath, cluster])).toEqual([pod, pod, pod]);
 });
 
-test("Deno reads the sources as they are", async () => {
+test("the portable code runs on Deno from source", async () => {
   const deno = await ensureRuntime("deno");
   const options = ["--allow-all", "--no-check", "--unstable-raw-imports"];
   expect(await run([deno, "run", ...options, cluster])).toEqual([pod, pod, pod]);
 });
 
-test("Node gets them bundled into one file, since it imports no text", async () => {
+test("the portable code runs on Node.js as a bundle, because Node.js cannot import text files", async () => {
   const [node, built] = await Promise.all([
     ensureRuntime("node"),
     Bun.build({ entrypoints: [cluster], target: "node", format: "esm", outdir: folder, naming: "cluster.mjs" }),

@@ -14,7 +14,7 @@ function play(...commands: readonly string[]): readonly string[] {
 const replicated = ["led 3", "propose 1 a", "stabilize"];
 const election = ["tick 3 14", "stabilize", "tick 3 14", "stabilize"];
 
-test("a member that lost nothing votes in the end, although a voter is gone for good", () => {
+test("a member that lost nothing votes in the end, although a voter is gone permanently", () => {
   const restarted = [...replicated, "forget 2 3", "partition 1 | 2 3", "tick 2 1", "stabilize"];
   expect(play(...restarted, "tick 2 49", ...election, "status 2")).toEqual([expect.stringContaining("recovering")]);
   const later = [...restarted, "tick 2 50", "tick 2 50", ...election];

@@ -11,9 +11,9 @@ const directory = join(import.meta.dir, "../testdata/raft");
 
 const files = readdirSync(directory).filter((file) => file.endsWith(".txt"));
 
-test("there are scripts", () => expect(files.length).toBeGreaterThan(8));
+test("the directory contains Raft scripts", () => expect(files.length).toBeGreaterThan(8));
 
-test.each(files.sort())("%s", (file) => {
+test.each(files.sort())("the Raft script %s produces its recorded output", (file) => {
   const path = join(directory, file);
   const recorded = readFileSync(path, "utf8");
   const actual = play(recorded);

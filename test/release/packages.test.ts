@@ -32,7 +32,7 @@ function planRelease(): ReleasePlan {
   return { ...names, platforms, folder, work: testFolder(), time: new Date("2027-01-01") };
 }
 
-test("the notices have every library that the program needs, and no tool of the tests", () => {
+test("the license notices list every library in the binary, and no test tool", () => {
   const components = findComponents();
   const names = components.map(({ name }) => name);
   expect(names).toEqual(expect.arrayContaining([...Object.keys(dependencies), "docker-modem"]));
@@ -102,7 +102,7 @@ describe("the npm packages", () => {
   test.each([
     ["npm", ["npm", "install", "--no-audit"]],
     ["Bun", [process.execPath, "add"]],
-  ])("give %s one program under two names", async (_, command) => {
+  ])("install one binary under two names with %s", async (_, command) => {
     const bin = await install(command);
     expect(downloads.toSorted()).toEqual(["kubun-1.2.3.tgz", `kubun-linux-${process.arch}-1.2.3.tgz`]);
     for (const name of ["agent", "kubun"])
@@ -113,7 +113,7 @@ describe("the npm packages", () => {
       });
   });
 
-  test("pass a signal on, also where Node cannot replace itself", async () => {
+  test("forward signals, even where Node.js cannot exec", async () => {
     const launcher = join(await install(["npm", "install", "--no-audit"]), "agent");
     for (const flags of [[], ["--import", "data:text/javascript,process.execve=undefined"]]) {
       const child = Bun.spawn(["node", ...flags, launcher, "wait"], { stdin: "ignore" });
@@ -123,7 +123,7 @@ describe("the npm packages", () => {
     }
   });
 
-  test("say what to do if the program was left out", async () => {
+  test("say what to do if the binary is not installed", async () => {
     const bin = await install(["npm", "install", "--no-audit", "--omit=optional"]);
     expect(await run([join(bin, "agent")])).toMatchObject({
       code: 1,
@@ -155,7 +155,7 @@ test.skipIf(cannotRun(noNfpm, missing("rpm")))(
 );
 
 test.skipIf(cannotRun(noRoot, debianSkipReason(), missing("skopeo")))(
-  "the image has both architectures, and a program that needs glibc runs in it",
+  "the image has both architectures, and a binary that needs glibc runs in it",
   async () => {
     const plan = planRelease();
     copyFileSync(process.execPath, join(plan.folder, `agent-linux-${architecture}`));

@@ -3,7 +3,7 @@ import { simulateMembership } from "#lab/sim/index.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { firstSeed } from "../support/seed.ts";
 
-test("generated membership changes keep their promises, the quorum and all writes", () => {
+test("random membership changes preserve their guarantees, the quorum and all writes", () => {
   const events = new Set<string>();
   for (let seed = firstSeed + 1; seed <= firstSeed + (isLongRun ? 500 : 35); seed++) {
     try {

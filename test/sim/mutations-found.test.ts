@@ -8,7 +8,7 @@ import { mutations } from "./mutations.ts";
 const seedsMax = 300;
 const planted = mutations.filter(({ isFoundEarly }) => isFoundEarly).slice(0, isLongRun ? undefined : 2);
 
-test("the unchanged copy passes, so that a failure below is that of the mutation", async () => {
+test("the unchanged copy passes, so that a failure below is caused by the mutation", async () => {
   expect(await findFailingSeed(undefined, 2)).toBeUndefined();
 });
 

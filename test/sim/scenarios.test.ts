@@ -84,7 +84,7 @@ const scenarios: readonly Scenario[] = [
     met: { damage: 5, membership: 0, "ends: its disk is lost": 1 },
   },
   {
-    name: "nothing is lost by one disk at a time that loses what it had confirmed",
+    name: "no write is lost if one disk at a time loses synced data",
     world: {
       size: 3,
       thinkMs: 20,
@@ -103,7 +103,7 @@ const scenarios: readonly Scenario[] = [
     met: { "forgetful disk": 8, writes: 500 },
   },
   {
-    name: "what a disk has lost is reported while its leader lives",
+    name: "data loss on a disk is reported while the leader is alive",
     world: {
       size: 3,
       thinkMs: 20,
@@ -155,7 +155,7 @@ const scenarios: readonly Scenario[] = [
     met: { crash: 10, doubled: 500, reads: 400 },
   },
   {
-    name: "leases outlive leaders and never run out early",
+    name: "leases outlive leaders and never expire early",
     world: {
       size: 3,
       leaseholders: 6,
@@ -194,7 +194,7 @@ const scenarios: readonly Scenario[] = [
   },
 ];
 
-test.each(scenarios)("$name", ({ world, seeds = usualSeeds, met }) => {
+test.each(scenarios)("the invariants hold in the scenario: $name", ({ world, seeds = usualSeeds, met }) => {
   const counts = new Map<string, number>();
   for (const seed of seeds) {
     const report = simulate({ seed, seconds: 15, adjust: (profile) => withOverrides(profile, world) });

@@ -19,7 +19,7 @@ test("the same seed gives exactly the same run", () => {
   expect(runs[1]).toEqual(runs[0]!);
 });
 
-test(`${seeds} random runs with faults violate no rule`, async () => {
+test(`${seeds} random runs with faults violate no invariant`, async () => {
   let output = "";
   const isGood = await runSimulations(
     { from: Number(FROM ?? firstSeed), seeds, seconds: 6 },

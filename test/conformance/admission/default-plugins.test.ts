@@ -44,7 +44,7 @@ test("each plugin that upstream has on by default is on, or absent for a reason"
   expect(missing.sort()).toEqual(Object.keys(absent).sort());
 });
 
-test("each further plugin has a reason", () => {
+test("each plugin that is not an upstream default has a documented reason", () => {
   const further = own.filter((name) => !upstream.admissionPlugins.includes(name));
   expect(further.sort()).toEqual(Object.keys(additional).sort());
 });

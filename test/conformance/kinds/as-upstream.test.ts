@@ -108,7 +108,7 @@ test.each<[string, string, (object: Loose) => void]>([
   ["ResourceClaim", "distinctAttribute", ({ spec }) => (spec.devices.constraints[0].distinctAttribute = "x")],
   ["MutatingAdmissionPolicy", '"DELETE"', ({ spec }) => (spec.matchConstraints = deletions)],
   ["MutatingAdmissionPolicyBinding", '"DELETE"', ({ spec }) => (spec.matchResources = deletions)],
-])("a %s is refused with %s, unless it was stored so", (kind, message, change) => {
+])("a %s is refused with %s, unless it was already stored with that value", (kind, message, change) => {
   const check = checkOf(kind);
   expect(check.create(change)).toEqual([expect.stringContaining(message)]);
   expect(check.update(change)).toEqual([expect.stringContaining(message)]);

@@ -37,7 +37,7 @@ test("for structs, empty equals missing only if no struct of that name is a poin
   expect(plainStructFields).toEqual(new Set(structs.map(({ name }) => name).filter((name) => !pointers.has(name))));
 });
 
-test("what a Go client adds when it writes an object back is no change", () => {
+test("fields that a Go client adds in a round trip do not count as a change", () => {
   expect(semanticallyEqual({}, { metadata: { creationTimestamp: null }, spec: { devices: {} } })).toBe(true);
   expect(semanticallyEqual({}, { spec: { replicas: 0 } })).toBe(false);
   expect(semanticallyEqual({}, { spec: { emptyDir: {} } })).toBe(false);

@@ -33,7 +33,7 @@ type Case = readonly [description: string, change: (spec: Loose, pod: Loose) => 
 
 /** Tests that creating the pod with each change has the expected errors. */
 export const rejects = (cases: readonly Case[]): void => {
-  test.each(cases.map((each) => [each[0], each] as const))("%s", (_, [, change, expected]) => {
+  test.each(cases.map((each) => [each[0], each] as const))("validates a pod: %s", (_, [, change, expected]) => {
     expect(check.create((pod) => change(pod.spec, pod))).toEqual([...expected]);
   });
 };

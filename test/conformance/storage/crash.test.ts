@@ -91,7 +91,7 @@ describe.each([
   [4, fewSegments],
   [4, manySegments],
 ])("crash at every disk operation, %i writes at a time, %o", (groups, limits) => {
-  test.each<Fault>(["dieBefore", "dieAfter"])("%s", async (fault) => {
+  test.each<Fault>(["dieBefore", "dieAfter"])("recovers a consistent state after the fault %s", async (fault) => {
     const states = await expectations();
     const operations = await countOperations(groups, limits);
     expect(operations).toBeGreaterThan(groups === 1 ? 150 : 60);

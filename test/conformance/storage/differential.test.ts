@@ -117,7 +117,7 @@ test(`store and reference agree on ${runs} random histories`, () => {
   expect(writes).toBeGreaterThan(runs * 3);
 });
 
-test("a command survives its encoding", () => {
+test("a command round-trips through its encoding", () => {
   fc.assert(
     fc.property(command.filter(isAcceptable), (original) => {
       const store = new Store();

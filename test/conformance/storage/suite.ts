@@ -18,7 +18,7 @@ export function storageSuite(name: string, open: () => Promise<StorageHarness>):
 type Open = () => Promise<StorageHarness>;
 
 function ranges(open: Open): void {
-  test("revisions count writes, and a key remembers its own", async () => {
+  test("each write increments the revision, and each key records its own revisions", async () => {
     await using harness = await open();
     const { storage } = harness;
     expect(storage.revision).toBe(1);
@@ -62,7 +62,7 @@ function ranges(open: Open): void {
     expect(await contents(storage)).toEqual(["a=1 create 2 mod 2 version 1", "b=2 create 2 mod 2 version 1"]);
   });
 
-  test("the past can be read until it is compacted", async () => {
+  test("old revisions can be read until they are compacted", async () => {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a", "1"));
@@ -108,21 +108,21 @@ function transactions(open: Open): void {
   const value = (content: string) => ({ target: "value", value: bytes(content) }) as const;
   // a: create 2, mod 3, version 2, value "m". c: create 4, mod 4, version 1. b does not exist.
   const cases: readonly [string, Omit<Compare, "result">, result: string][] = [
-    ["version of a living key", { key: "a", ...number("version", 2) }, "="],
+    ["version of an existing key", { key: "a", ...number("version", 2) }, "="],
     ["version, smaller", { key: "a", ...number("version", 3) }, "<"],
     ["version, larger", { key: "a", ...number("version", 1) }, ">"],
     ["createRevision", { key: "a", ...number("createRevision", 2) }, "="],
     ["modRevision", { key: "a", ...number("modRevision", 3) }, "="],
-    ["lease of a key without", { key: "a", ...number("lease", 0) }, "="],
+    ["lease of a key without a lease", { key: "a", ...number("lease", 0) }, "="],
     ["value", { key: "a", ...value("m") }, "="],
     ["value, smaller", { key: "a", ...value("n") }, "<"],
-    ["value, a prefix of it", { key: "a", ...value("") }, ">"],
+    ["value against its prefix", { key: "a", ...value("") }, ">"],
     ["version of an absent key", { key: "b", ...number("version", 0) }, "="],
     ["modRevision of an absent key", { key: "b", ...number("modRevision", 1) }, "<"],
-    ["an interval, all at least", { key: "a", rangeEnd: "\0", ...number("modRevision", 2) }, ">"],
-    ["an interval without keys", { key: "x", rangeEnd: "z", ...number("createRevision", 0) }, "="],
+    ["a lower bound on all keys in a range", { key: "a", rangeEnd: "\0", ...number("modRevision", 2) }, ">"],
+    ["an empty range", { key: "x", rangeEnd: "z", ...number("createRevision", 0) }, "="],
   ];
-  test.each(cases)("compare: %s", async (_, compare, expected) => {
+  test.each(cases)("a transaction evaluates the comparison: %s", async (_, compare, expected) => {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a", "l"));
@@ -287,7 +287,7 @@ function leases(open: Open): void {
     expect(await storage.compact(2)).toEqual({ revision: 4 });
   });
 
-  test("a lease runs out unless it is kept alive", async () => {
+  test("a lease expires unless it is kept alive", async () => {
     await using harness = await open();
     const { storage, clock } = harness;
     await storage.leaseGrant({ id: 5, ttlSeconds: 10 });
@@ -450,7 +450,7 @@ function watches(open: Open): void {
     expect(watch.events.map(({ prevKv }) => prevKv?.modRevision)).toEqual([undefined, 2, 3, 4]);
   });
 
-  test("filters", async () => {
+  test("watch filters omit events by type", async () => {
     await using harness = await open();
     const { storage } = harness;
     const noPut = new Recorder(storage, { key: "a", noPut: true });
@@ -464,7 +464,7 @@ function watches(open: Open): void {
     expect(noDelete.lines).toEqual(["2 put a=1", "4 put a=2"]);
   });
 
-  test("a cancelled watch gets no events, also when it cancels itself", async () => {
+  test("a canceled watch gets no events, even when it cancels itself", async () => {
     await using harness = await open();
     const { storage } = harness;
     const cancelled = new Recorder(storage, { key: "a" });

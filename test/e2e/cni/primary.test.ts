@@ -42,7 +42,7 @@ function ciliumDefinition(kind: string, scope: string) {
   };
 }
 
-describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd")))("a foreign pod network", () => {
+describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd")))("a third-party pod network", () => {
   beforeAll(async () => {
     await installReferencePlugins();
     await mustRun(["ip", "link", "add", "uplink", "up", "type", "bridge"]);
@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
       await run(["ip", "link", "delete", "cni0"]);
     });
 
-    test("the node is not ready until a plugin is installed, and status says so", async () => {
+    test("the node is not ready until a plugin is installed, and status reports it", async () => {
       await untilProblem(cluster, "CniNotInstalled");
       expect(await cluster.must(["get", "nodes"])).toContain("NotReady");
       writeConfigList(file, bridgePlugins(dataDir));

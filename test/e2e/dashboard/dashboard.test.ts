@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
 
   // Pages alternate between light and dark. Each component appears on several pages.
   test.each(Object.entries(pages).map(([path, text], at) => [path, at % 2 === 0 ? "light" : "dark", text] as const))(
-    "/ui/%s in %s colours passes axe, and fits a phone",
+    "/ui/%s in %s colors passes axe, and fits a phone",
     async (path, colorScheme, text) => {
       await page.emulateMedia({ colorScheme });
       await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
@@ -179,7 +179,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       expect(await focused().textContent()).toBe("New shell");
     });
 
-    test("arrow keys reach rows that have no element yet", async () => {
+    test("arrow keys reach rows that are not rendered yet", async () => {
       await person.begin();
       await tabTo("Advanced");
       await page.keyboard.press("Enter");
@@ -319,7 +319,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     });
   });
 
-  test("lists go on after the server was killed", async () => {
+  test("lists continue after the server was killed", async () => {
     await goTo(page, "objects/pods");
     await person.sees("database-0");
     await cluster.crash();

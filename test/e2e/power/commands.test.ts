@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("a power cut loses nothing", () => {
 
   function testEach(commands: Readonly<Record<string, Command>>, prefix: string): void {
     Object.entries(commands).forEach(([name, command], index) => {
-      test(`at once after ${name}`, () => cutAfter([command], `${prefix}${index}`, 0), waitMs);
+      test(`immediately after ${name}`, () => cutAfter([command], `${prefix}${index}`, 0), waitMs);
     });
     // A later command would sync an earlier command's files too, so commands that sync the whole disk go first.
     const title = `7 s after ${Object.keys(commands).join(", ")}`;
@@ -147,7 +147,7 @@ describe.skipIf(cannotRun(skipReason))("a power cut loses nothing", () => {
   afterAll(() => machines[Symbol.asyncDispose](), waitMs);
 
   test(
-    "at once after the first agent up",
+    "immediately after the first agent up",
     async () => {
       await machines.m1.start();
       await cutAfter(
@@ -162,7 +162,7 @@ describe.skipIf(cannotRun(skipReason))("a power cut loses nothing", () => {
   testEach(commandsOfOneNode, "one");
 
   test(
-    "at once after agent join",
+    "immediately after agent join",
     async () => {
       await machines.deployDatabase();
       await machines.joinSecond();

@@ -26,18 +26,21 @@ function* mutationsOf(json: string, seen: Set<string>): Generator<string> {
 const seenTypes = new Set<string>();
 const builtIn = samples.filter(({ definition }) => definition === undefined);
 
-test.each(builtIn.map((sample) => [sample.resource.plural, sample] as const))("%s", async (plural, sample) => {
-  const { group, version, namespaced, type } = sample.resource;
-  const path = `${group ? `/apis/${group}` : "/api"}/${version}${namespaced ? "/namespaces/default" : ""}/${plural}`;
-  const create = async (json: string) => {
-    const { code, body } = await api.call("POST", `${path}?dryRun=All`, JSON.parse(json));
-    return [code, body.details?.causes?.length];
-  };
-  const others = collectionsOf(typeOf(type), seenTypes).map((each) => filled(sample, each, 1));
-  const seen = new Set<string>();
-  for (const object of [withType(sample.resource, sample.valid), ...others]) {
-    for (const json of mutationsOf(JSON.stringify(object), seen)) {
-      expect(await create(json), json).toEqual(await create(withOrdinaryNames(json)));
+test.each(builtIn.map((sample) => [sample.resource.plural, sample] as const))(
+  "%s treat inherited property names like other names",
+  async (plural, sample) => {
+    const { group, version, namespaced, type } = sample.resource;
+    const path = `${group ? `/apis/${group}` : "/api"}/${version}${namespaced ? "/namespaces/default" : ""}/${plural}`;
+    const create = async (json: string) => {
+      const { code, body } = await api.call("POST", `${path}?dryRun=All`, JSON.parse(json));
+      return [code, body.details?.causes?.length];
+    };
+    const others = collectionsOf(typeOf(type), seenTypes).map((each) => filled(sample, each, 1));
+    const seen = new Set<string>();
+    for (const object of [withType(sample.resource, sample.valid), ...others]) {
+      for (const json of mutationsOf(JSON.stringify(object), seen)) {
+        expect(await create(json), json).toEqual(await create(withOrdinaryNames(json)));
+      }
     }
-  }
-});
+  },
+);

@@ -22,7 +22,7 @@ beforeAll(async () => {
 afterAll(() => api[Symbol.asyncDispose]());
 
 describe.each(Object.entries(inputs))("%s", (_, { inputs: own, bytes }) => {
-  test.each(Object.entries(own))("%s", async (_what, input) => {
+  test.each(Object.entries(own))("processing time grows at most linearly: %s", async (_what, input) => {
     expect(await superlinearGrowth(input(api), bytes)).toBeUndefined();
   });
 });
@@ -41,7 +41,7 @@ const collections = samples
 
 describe("lists and maps of the kinds", () => {
   test.each(collections.map((of) => [`${of.sample.resource.plural} ${of.each.path.join(".")}`, of] as const))(
-    "%s",
+    "processing time grows at most linearly: %s",
     async (_, { sample, each }) => {
       expect(await superlinearGrowth((bytes) => create(sample, each, bytes), collectionBytes)).toBeUndefined();
     },

@@ -18,7 +18,7 @@ const lose = (machine: SegmentMachine, match: string) =>
 
 describe.skipIf(cannotRun(noRoot))("the pod network", () => {
   test(
-    "uses plain routes on a segment, but not to a machine whose card checks sources",
+    "uses plain routes on a segment, but not to a machine whose NIC checks source addresses",
     async () => {
       using segment = new Segment(3, { families: ["IPv4", "IPv6"] });
       await using lab = new MeshLab();
@@ -60,7 +60,7 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
   );
 
   test(
-    "joins a server behind one-to-one NAT and homes with equal addresses, whatever their routers do",
+    "connects a server behind one-to-one NAT and home networks with the same addresses, behind any router",
     async () => {
       using internet = new Internet();
       await using lab = new MeshLab();
@@ -134,7 +134,7 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
   );
 
   test(
-    "takes another relay when one dies, and knows when no UDP leaves a site",
+    "switches relays when a relay dies, and detects a site that blocks outbound UDP",
     async () => {
       using internet = new Internet();
       await using lab = new MeshLab();

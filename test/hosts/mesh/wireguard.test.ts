@@ -17,7 +17,7 @@ import { capture, forge, type LabNode, MeshLab, sh, testMs } from "./lab.ts";
 const secret = "top secret";
 const inKernel = !noRoot && kernelHasWireGuard();
 
-describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "as a program"}`, () => {
+describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in userspace"}`, () => {
   const stack = new AsyncDisposableStack();
   const step = (title: string, body: () => Promise<void>) => test(title, body, testMs);
   let homeSite: Site;
@@ -37,7 +37,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "as
   }, testMs);
   afterAll(() => stack.disposeAsync());
 
-  step("joins nodes behind NAT, and the wire shows no byte of their pods", async () => {
+  step("connects nodes behind NAT, and sends no pod traffic in plaintext", async () => {
     await home.hasPaths({ m1: "wireguard 1440", shop1: "wireguard 1440 through m1" });
     await server.reaches(home, shop);
     await home.reaches(shop);
@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "as
     });
   });
 
-  step("goes on without the agents, also when a router forgets its connections", async () => {
+  step("continues without the agents, even when a router forgets its connections", async () => {
     await Promise.all([server.kill(), home.kill()]);
     home.send(shop);
     await homeSite.forgetConnections();
@@ -152,17 +152,14 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "as
     ).not.toContain(secret);
   });
 
-  step(
-    "gives way to VXLAN on request, which the wire does show, and which a node that must encrypt refuses",
-    async () => {
-      await server.kill();
-      server.start({ mode: "auto" });
-      home.start({ mode: "vxlan" });
-      await server.hasPaths({ home1: "vxlan 1450", shop1: "wireguard 1440" });
-      await server.reaches(home, shop);
-      expect(capture(server.machine, () => home.send(server, secret))).toContain(secret);
-      await eventually("the end of the relay", async () => shop.history.at(-1)!["home1"] === "lost");
-      expect(() => home.send(shop)).toThrow("connect");
-    },
-  );
+  step("is replaced by unencrypted VXLAN on request, except on a node that requires encryption", async () => {
+    await server.kill();
+    server.start({ mode: "auto" });
+    home.start({ mode: "vxlan" });
+    await server.hasPaths({ home1: "vxlan 1450", shop1: "wireguard 1440" });
+    await server.reaches(home, shop);
+    expect(capture(server.machine, () => home.send(server, secret))).toContain(secret);
+    await eventually("the end of the relay", async () => shop.history.at(-1)!["home1"] === "lost");
+    expect(() => home.send(shop)).toThrow("connect");
+  });
 });

@@ -20,7 +20,7 @@ test.each<[string, Write, Fields, string]>([
   ["an update that uses nothing more", { object: withGpu, old: withGpu }, {}, admitted],
   ["a scope without a quota", { object: urgent }, gpuQuota, "insufficient quota to match these scopes"],
   ["a scope with a quota", { object: urgent }, { spec: { scopeSelector: { matchExpressions: [scope] } } }, admitted],
-])("limitedResources decides on %s", async (_, write, quota, verdict) => {
+])("limitedResources allows or denies %s", async (_, write, quota, verdict) => {
   expect(
     await verdictOf("ResourceQuota", {
       ...write,

@@ -250,7 +250,7 @@ describe("a worker's ClusterImage", () => {
     ["by a tag", { object: image("kubun.local/a", { pushedDigest: "sha256:ab" }) }],
     ['the repository kubun.local/db belongs to node "n2"', { object: image("kubun.local/db:latest") }],
     ['the repository kubun.local/db belongs to node "n2"', { object: image("kubun.local/db:2"), old: own }],
-  ])("%s (%#)", async (why, write) => {
+  ])("is denied with: %s (%#)", async (why, write) => {
     expect(
       await asKubelet({
         definition: images,
@@ -312,7 +312,7 @@ describe("a kubelet's PodCertificateRequest", () => {
     [{ serviceAccountUID: "old" }, 'those of pod "shop/own"'],
     [{ serviceAccountName: "admin", serviceAccountUID: "uid-admin" }, 'those of pod "shop/own"'],
     [{ signerName: "a/c" }, 'for signer "a/c"'],
-  ])("with %j: %s", async (changes, why) => {
+  ])("with %j results in: %s", async (changes, why) => {
     expect(await asKubelet({ ...write, object: { spec: { ...spec, ...changes } } })).toEndWith(why);
   });
   test("cannot be updated, and needs the Node and the ServiceAccount", async () => {

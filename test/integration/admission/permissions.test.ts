@@ -62,7 +62,7 @@ describe("RBACEscalation", () => {
     ["the garbage collector", { old: { ...role, metadata: collected } }, admitted],
     ["a user who changes its labels", { old: { ...role, metadata: { labels: { a: "b" } } } }, notHeld],
     ["a user who adds rules", { old: {} }, notHeld],
-  ])("checks a role that is written by %s", async (_, write, why) => {
+  ])("allows or denies a role that is written by %s", async (_, write, why) => {
     expect(await check(write)).toEndWith(why);
   });
 
@@ -236,7 +236,7 @@ describe("OwnerReferencesPermissionEnforcement", () => {
       { object: ownedBy({ ...blocking, kind: "X" }) },
       "cannot find RESTMapping for APIVersion apps/v1 Kind X",
     ],
-  ])("checks %s", async (_, write, why) => {
+  ])("allows or denies %s", async (_, write, why) => {
     expect(await verdictOf("OwnerReferencesPermissionEnforcement", write)).toEndWith(why);
   });
 });
@@ -452,7 +452,7 @@ describe("ClusterImageDigests", () => {
     ["a broken chain of indexes", { object: pushed(indexOf("other"), indexOf("own")) }, pushAgain],
     ["another image's index", { object: pushed(indexOf("other")) }, pushAgain],
     ["a malformed index", { object: pushed("{") }, pushAgain],
-  ])("checks an image with %s", async (_, write, why) => {
+  ])("allows or denies an image with %s", async (_, write, why) => {
     expect(await verdictOf("ClusterImageDigests", { definition: ownKind(clusterImages), ...write })).toEndWith(why);
   });
 });

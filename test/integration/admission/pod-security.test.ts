@@ -130,7 +130,7 @@ describe("a namespace", () => {
       `${who}: host namespaces`,
     ]);
   });
-  test("is checked again for a new version, but not if it is new, unchanged, relaxed or empty", async () => {
+  test("is rechecked when its policy version changes, but not if it is new, unchanged, relaxed or empty", async () => {
     expect((await relabel({ ...baseline, "enforce-version": "v1.1" }, baseline)).warnings).toHaveLength(2);
     for (const outcome of [
       relabel(baseline),

@@ -215,7 +215,7 @@ describe("DefaultTolerationSeconds", () => {
     ["a controller's pod", controlled, {}, undefined, 5],
     ["a pod that its controller pinned", controlled, { nodeName: "n1" }, undefined, undefined],
     ["a scheduled pod", controlled, { nodeName: "n1" }, {}, 5],
-  ])("chooses the time for %s", async (_, metadata, spec, old, seconds) => {
+  ])("chooses the toleration period for %s", async (_, metadata, spec, old, seconds) => {
     const expected = (tolerations: object[]) => named({ metadata, spec: { ...spec, tolerations } });
     expect(await admit({ object: { metadata, spec }, old })).toEqual(expected(both(seconds)));
     expect(
@@ -399,7 +399,7 @@ describe("ReplaceBeforeEviction", () => {
     ["a Job's pod", [pod("x", "cordoned", ownedBy({ kind: "Job" }))], admitted],
     ["a deleted ReplicaSet", [pod("x", "cordoned", ownedBy({ name: "gone" }))], admitted],
     ["no annotation", [[kinds.replicaSets, "web"]], admitted],
-  ])("decides an eviction with %s", async (_, changed, verdict) => {
+  ])("allows or denies an eviction with %s", async (_, changed, verdict) => {
     expect(
       await verdictOf("ReplaceBeforeEviction", { subresource: "eviction", object: {}, stored: [...base, ...changed] }),
     ).toBe(verdict);

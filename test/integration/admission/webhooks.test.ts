@@ -93,7 +93,7 @@ describe.each(["Mutating", "Validating"])("a %s webhook", (phase) => {
       "rejected",
     ],
     [{ response: { uid: "other" }, failurePolicy: "Ignore" }, admitted, "failed open"],
-  ])("with %j: %s", async (a, verdict, result) => {
+  ])("with %j results in: %s", async (a, verdict, result) => {
     const { review, context, world } = await start(phase, { a });
     const measured = spyOn(context.metrics, "webhookCalled");
     await world.advance(5);

@@ -86,7 +86,7 @@ describe("authorization", () => {
       'deployments.apps "d" is forbidden: User "jane" cannot delete resource "deployments" in API group "apps" in the namespace "default"',
     ],
     ["GET", "/metrics", 'forbidden: User "jane" cannot get path "/metrics"'],
-  ])("%s %s", async (method, path, message) => {
+  ])("%s %s is forbidden for a user without permissions", async (method, path, message) => {
     await using api = await startServer();
     const { code, body } = await api.call(method, path, undefined, { user: somebody });
     expect([code, body.reason, body.message]).toEqual([403, "Forbidden", message]);
@@ -259,7 +259,7 @@ describe("service account tokens", () => {
     expect((await api.call("GET", "/api", undefined, bearer(body.status.token))).code).toBe(401);
   });
 
-  test("are invalid after their expiration, their pod or their account", async () => {
+  test("become invalid when they expire, or when their pod or ServiceAccount is deleted", async () => {
     const world = createFakeWorld();
     await using api = await startServer({ world });
     await api.call("POST", accounts, serviceAccount);

@@ -36,7 +36,7 @@ const refusal = async (api: TestServer, path: string, object: object) => {
 };
 
 describe("priority", () => {
-  test("is that of the class or the default class, or zero", async () => {
+  test("comes from the pod's PriorityClass or the default class, or is zero", async () => {
     await using api = await start();
     const spec = async (name: string, of: object = {}) => (await create(api, pods, pod(name, of))).spec;
     expect(await spec("none")).toMatchObject({ priority: 0, preemptionPolicy: "PreemptLowerPriority" });
@@ -102,7 +102,7 @@ describe("pod security", () => {
     await create(api, deployments, deployment("makes-its-own-pods"));
   });
 
-  test("warns by the level for warnings, also for pod templates", async () => {
+  test("warns at the warn level, including for pod templates", async () => {
     await using api = await start();
     await api.call(
       "PATCH",
@@ -186,7 +186,7 @@ describe("plugins that are off by default", () => {
   const rbac = "/apis/rbac.authorization.k8s.io/v1";
   const jane = { user: { username: "jane", groups: [] } };
 
-  test("DenyServiceExternalIPs", async () => {
+  test("DenyServiceExternalIPs denies external IPs", async () => {
     const object = service("s", { externalIPs: ["192.0.2.1"] });
     await using plain = await startServer();
     await create(plain, services, object);
@@ -199,7 +199,7 @@ describe("plugins that are off by default", () => {
     expect(patched.code).toBe(403);
   });
 
-  test("ServiceExternalIPRanges", async () => {
+  test("ServiceExternalIPRanges restricts external IPs to the configured ranges", async () => {
     await using api = await startServer({
       externalIpRanges: [parseCidr("192.0.2.0/24")!, parseCidr("2001:db8::/32")!],
     });
@@ -210,7 +210,7 @@ describe("plugins that are off by default", () => {
     );
   });
 
-  test("IngressHosts", async () => {
+  test("IngressHosts restricts the hosts that an Ingress can use", async () => {
     await using api = await startServer();
     const networking = "/apis/networking.k8s.io/v1";
     await create(api, `${networking}/ingressclasses`, {
@@ -239,7 +239,7 @@ describe("plugins that are off by default", () => {
     expect(await update(specOf("shop.test"))).toBe(taken);
   });
 
-  test("OwnerReferencesPermissionEnforcement", async () => {
+  test("OwnerReferencesPermissionEnforcement requires permission to change owner references", async () => {
     await using api = await startServer({
       admission: { enable: ["OwnerReferencesPermissionEnforcement"], disable: [] },
     });
@@ -292,7 +292,7 @@ describe("default classes", () => {
     spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } }, ...spec },
   });
 
-  test("of storage are set in claims without a class", async () => {
+  test("a PVC without a class gets the default StorageClass", async () => {
     await using api = await start();
     const className = async (name: string, spec: object = {}) =>
       (await create(api, claims, claim(name, spec))).spec.storageClassName;
@@ -306,7 +306,7 @@ describe("default classes", () => {
     expect(await className("own", { storageClassName: "mine" })).toBe("mine");
   });
 
-  test("of Ingresses are set in Ingresses without a class", async () => {
+  test("an Ingress without a class gets the default IngressClass", async () => {
     await using api = await start();
     const networking = "/apis/networking.k8s.io/v1";
     const ingress = {
@@ -322,7 +322,7 @@ describe("default classes", () => {
     expect(made.spec.ingressClassName).toBe("usual");
   });
 
-  test("a claim can grow only if its class allows it", async () => {
+  test("a PVC can grow only if its class allows it", async () => {
     await using api = await start();
     await create(api, storageClasses, { metadata: { name: "rigid" }, provisioner: "p" });
     await create(api, storageClasses, { metadata: { name: "elastic" }, provisioner: "p", allowVolumeExpansion: true });

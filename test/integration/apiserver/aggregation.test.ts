@@ -99,7 +99,7 @@ describe("the server's own groups", () => {
     expect(own.every(({ status }) => status!.conditions![0]!.reason === "Local")).toBe(true);
   });
 
-  test("the ConfigMap for extension servers is written, also after its deletion", async () => {
+  test("the ConfigMap for extension servers is written, even after its deletion", async () => {
     const path = "/api/v1/namespaces/kube-system/configmaps";
     const watch = await api.watch(`${path}?fieldSelector=metadata.name%3Dextension-apiserver-authentication`);
     const { data } = (await watch.next())!.object;
@@ -262,7 +262,7 @@ test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).eac
 describe("an extension server that is not available", () => {
   const later = { name: "none", port: 443 };
 
-  test("has upstream's reasons, answers 503, and does not affect other groups", async () => {
+  test("has upstream's reasons, returns 503, and does not affect other groups", async () => {
     await register("none.example.com", "v1", later);
     const name = "v1.none.example.com";
     expect(await available(name, "False")).toBe('ServiceNotFound: service/none in "default" is not present');

@@ -60,7 +60,7 @@ describe("managedFields", () => {
     expect(ownersOf(after)).toHaveLength(2);
   });
 
-  test("the same for kinds without a status strategy", async () => {
+  test("a status write owns only status fields, even for kinds without a status strategy", async () => {
     await using api = await startServer();
     const schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
     const spec = { matchingPrecedence: 100, priorityLevelConfiguration: { name: "low" } };
@@ -77,7 +77,7 @@ describe("managedFields", () => {
     );
   });
 
-  test("an update without managedFields keeps them, with some sets them, with an empty list resets them", async () => {
+  test("are kept if an update omits them, replaced if it sets them, and reset by an empty list", async () => {
     await using api = await startServer();
     const { body } = await api.call("POST", `${configMaps}?fieldManager=me`, configMap("a"));
     const owners = ownersOf({ body } as Answer);
@@ -130,7 +130,7 @@ describe("managedFields", () => {
     expect(managers).toContain("ancient-changes");
   });
 
-  test("an object that would become too large has none", async () => {
+  test("are dropped from an object that would become too large", async () => {
     await using api = await startServer();
     const keys = Array.from({ length: 20_000 }, (_, index) => `a-rather-long-key-of-no-special-meaning-${index}`);
     const large = configMap("a", {}, Object.fromEntries(keys.map((key) => [key, ""])));
@@ -214,7 +214,7 @@ describe("apply", () => {
     expect((await applyTo(api, `${configMaps}/a`, nothing, { manager: "b" })).body.data).toBeUndefined();
   });
 
-  test("on a status, and as a dry run", async () => {
+  test("works on the status subresource, and as a dry run", async () => {
     await using api = await startServer();
     await api.call("POST", `${deployments}?fieldManager=me`, deployment("web"));
     const status = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "web" }, status: { replicas: 3 } };
@@ -229,7 +229,7 @@ describe("apply", () => {
     expect([made.code, (await api.call("GET", `${configMaps}/try`)).code]).toEqual([201, 404]);
   });
 
-  test("on a scale gives the replicas a manager", async () => {
+  test("on the scale subresource takes ownership of replicas", async () => {
     await using api = await startServer();
     await applyTo(api, `${deployments}/web`, deployment("web", 1), { manager: "me" });
     const scale = (spec: object) => ({ apiVersion: "autoscaling/v1", kind: "Scale", metadata: { name: "web" }, spec });
@@ -280,7 +280,7 @@ describe("apply", () => {
       "invalid object type: /v1, Kind=Secret",
     ],
     [
-      "that says who owns it",
+      "that sets managedFields",
       configMap("a", { managedFields: [{}] }),
       "fieldManager=a",
       400,
@@ -293,10 +293,10 @@ describe("apply", () => {
       400,
       "failed to create typed patch object (/a; /v1, Kind=ConfigMap): .datum: field not declared in schema",
     ],
-    ["that is no YAML", "a: [", "fieldManager=a", 400, "error decoding YAML: error converting YAML to JSON: yaml: "],
-    ["that is no object", "- a", "fieldManager=a", 400, "cannot unmarshal array into Go value"],
+    ["that is not YAML", "a: [", "fieldManager=a", 400, "error decoding YAML: error converting YAML to JSON: yaml: "],
+    ["that is not an object", "- a", "fieldManager=a", 400, "cannot unmarshal array into Go value"],
     [
-      "with a key twice",
+      "with a duplicate key",
       "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  x: '1'\n  x: '2'\n",
       "fieldManager=a&fieldValidation=Strict",
       400,
@@ -319,7 +319,7 @@ describe("apply", () => {
     ]);
   });
 
-  test("cannot create an object without the right to create", async () => {
+  test("cannot create an object without permission to create", async () => {
     await using api = await startServer();
     const role = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
     const rules = [{ apiGroups: [""], resources: ["configmaps"], verbs: ["patch"] }];
@@ -337,7 +337,7 @@ describe("apply", () => {
     expect((await applyTo(api, `${configMaps}/a`, configMap("a"), { user: jane })).code).toBe(200);
   });
 
-  test("many at the same time all succeed", async () => {
+  test("concurrent requests all succeed", async () => {
     await using api = await startServer();
     const managers = Array.from({ length: 12 }, (_, index) => `m${index}`);
     const answers = await Promise.all(

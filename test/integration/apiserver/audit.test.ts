@@ -16,7 +16,7 @@ const jane: UserInfo = { username: "jane", groups: ["developers"] };
 const secrets = "/api/v1/namespaces/default/secrets";
 const certificateRequests = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 
-describe("events", () => {
+describe("audit events", () => {
   test("have the fields of upstream", async () => {
     await using api = await startAudited(everything("Metadata"));
     api.events();
@@ -84,7 +84,7 @@ describe("events", () => {
     ]);
   });
 
-  test("have the bodies that the level wants, and managedFields only if they are wanted", async () => {
+  test("include the bodies that the level requires, and managedFields only if configured", async () => {
     await using api = await startAudited({
       rules: [
         { level: "Request", verbs: ["create"] },
@@ -113,7 +113,7 @@ describe("events", () => {
     expect(listed.responseObject.items[0].metadata.managedFields).toBeUndefined();
   });
 
-  test("for a watch, there is one at its start and one at its end", async () => {
+  test("are logged at the start and at the end of a watch", async () => {
     await using api = await startAudited(lastStage);
     api.events();
     const watch = await api.watch(configMaps);
@@ -122,7 +122,7 @@ describe("events", () => {
     expect(api.events()).toMatchObject([{ stage: "ResponseComplete", verb: "watch" }]);
   });
 
-  test("each item of a batch has its own", async () => {
+  test("are logged for each item of a batch", async () => {
     await using api = await startAudited();
     api.events();
     const item = (name: string) => ({ method: "POST", path: configMaps, body: configMap(name) });

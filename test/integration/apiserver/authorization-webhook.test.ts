@@ -31,7 +31,7 @@ function accessWith(
   return { ...defaultAccess, authorization: order === "last" ? [...builtIn, own] : [own, ...builtIn] };
 }
 
-test("a webhook gets the whole request, once while its answer is valid", async () => {
+test("a webhook receives the whole request, and its decision is cached", async () => {
   using webhook = await startReviewWebhook(() => ({ allowed: true }));
   await using api = await startServer({ access: accessWith(webhook) });
   const user = { ...ada, uid: "7", extra: { team: ["x"] } };
@@ -81,7 +81,7 @@ test("a webhook can deny what RBAC would allow, and leave a request to RBAC", as
   expect(status).toEqual({ allowed: false, denied: true, reason: "not today" });
 });
 
-test("match conditions decide whether a webhook is asked", async () => {
+test("match conditions decide whether a webhook is called", async () => {
   using webhook = await startReviewWebhook(() => ({ allowed: true }));
   const matchConditions = [
     { expression: "has(request.resourceAttributes)" },
@@ -127,7 +127,7 @@ test("impersonation, apply, admission and policies wait for the webhook", async 
   expect([code, body.message]).toEqual([403, expect.stringContaining('User "bob" cannot list')]);
 });
 
-describe("when the webhook is wrong", () => {
+describe("a faulty webhook", () => {
   const refuses = () => ({ allowed: false, denied: true, reason: "never" });
   const fails = () => new Response("", { status: 404 });
 
@@ -135,7 +135,7 @@ describe("when the webhook is wrong", () => {
     ["refuses everything", refuses, "first"],
     ["fails", fails, "first"],
     ["is the only authorizer and refuses everything", refuses, "alone"],
-  ])("and %s, administrators and the parts of the cluster go on", async (behavior, answer, order) => {
+  ])("that %s does not lock out administrators or cluster components", async (behavior, answer, order) => {
     using webhook = await startReviewWebhook(answer);
     const extension = () => () => Promise.resolve(new Response("ca"));
     const controllerRules = new Map([
@@ -155,7 +155,7 @@ describe("when the webhook is wrong", () => {
     expect(await code("/api/v1/secrets", { username: "system:node:n1", groups: ["system:nodes"] })).toBe(rejected);
   });
 
-  test("and shall be ignored, RBAC decides, and reviews say so", async () => {
+  test("whose failures are ignored leaves the decision to RBAC, and reviews report the failure", async () => {
     using webhook = await startReviewWebhook(fails);
     await using api = await startServer({ access: accessWith(webhook, { deniesOnFailure: false }) });
     expect((await api.call("GET", "/api", undefined, as)).code).toBe(200);
@@ -164,7 +164,7 @@ describe("when the webhook is wrong", () => {
     expect(status).toEqual({ allowed: false, evaluationError: expect.stringContaining("authorizer hook: ") });
   });
 
-  test("it is asked again after a passing error, and its failures are not remembered", async () => {
+  test("is retried after a transient error, and its failures are not cached", async () => {
     let asked = 0;
     using webhook = await startReviewWebhook(() =>
       ++asked === 1 ? new Response("", { status: 503 }) : { allowed: true },
@@ -173,7 +173,7 @@ describe("when the webhook is wrong", () => {
     expect([(await api.call("GET", configMaps, undefined, as)).code, asked]).toEqual([200, 2]);
   });
 
-  test("and hangs, a request waits no longer than the timeout, and others do not wait", async () => {
+  test("that hangs delays a request only until the timeout, and delays no other request", async () => {
     const { promise } = Promise.withResolvers<object>();
     using webhook = await startReviewWebhook(() => promise);
     await using api = await startServer({ access: accessWith(webhook, { timeoutMs: 500 }) });
@@ -182,7 +182,7 @@ describe("when the webhook is wrong", () => {
     expect((await waiting).code).toBe(500);
   });
 
-  test("it is a problem until it answers again", async () => {
+  test("is reported as a problem until it responds again", async () => {
     using webhook = await startReviewWebhook(fails);
     await using api = await startServer({ access: accessWith(webhook) });
     await api.call("GET", "/api", undefined, as);
@@ -194,7 +194,7 @@ describe("when the webhook is wrong", () => {
     expect(api.server.accessProblems()).toEqual([]);
   });
 
-  test("the way back is another configuration", async () => {
+  test("can be removed by changing the configuration", async () => {
     using webhook = await startReviewWebhook(refuses);
     await using api = await startServer({ access: accessWith(webhook) });
     expect((await api.call("GET", "/api", undefined, as)).code).toBe(403);

@@ -125,9 +125,9 @@ describe("batch", () => {
       { items: [{ method: "POST", path: "//example.com/api" }] },
       "items[0]: method and path are required",
     ],
-    ["too many", { items: Array(1001).fill({}) }, "a batch has at most 1000 items; this one has 1001"],
+    ["too many items", { items: Array(1001).fill({}) }, "a batch has at most 1000 items; this one has 1001"],
     [
-      "a key twice",
+      "a duplicate key",
       `{"items":[{"method":"POST","path":"${configMaps}","body":{"data":{"a":"1","a":"2"}}}]}`,
       'strict decoding error: duplicate field "items[0].body.data.a"',
     ],

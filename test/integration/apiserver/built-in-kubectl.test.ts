@@ -147,8 +147,8 @@ const failures = [
 /** kubectl pads some empty lines with spaces. */
 const linesOf = (text: string) => text.split("\n").map((line) => line.trimEnd());
 
-describe.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded"))("as in kubectl", () => {
-  test.each(manifests)("%s", async (line) => {
+describe.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded"))("the built-in CLI", () => {
+  test.each(manifests)("generates the same manifest as kubectl: %s", async (line) => {
     const dryRun = line.replace(/(?= -- )|$/, " --dry-run=client -o yaml");
     const expected = await runTheirs(dryRun);
     const actual = await runOurs(dryRun);
@@ -156,7 +156,7 @@ describe.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded"))
     expect(parseYamlDocuments(actual.out)).toEqual(parseYamlDocuments(expected.out));
   });
 
-  test.each(session)("%s", async (line) => {
+  test.each(session)("prints the same output as kubectl: %s", async (line) => {
     const expected = await runTheirs(line);
     const actual = await runOurs(line);
     expect(expected.out).not.toStartWith("error");

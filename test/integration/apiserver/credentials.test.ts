@@ -36,7 +36,7 @@ describe("a bootstrap token", () => {
       ...more,
     });
 
-  test("makes a user until its Secret is deleted", async () => {
+  test("authenticates a user until its Secret is deleted", async () => {
     await using api = await startServer();
     expect(await whoIs(api, token)).toBe(401);
     expect((await create(api)).code).toBe(201);
@@ -51,9 +51,9 @@ describe("a bootstrap token", () => {
 
   test.each([
     ["is expired", { expiration: "2020-01-01T00:00:00Z" }, {}],
-    ["has an end that is no time", { expiration: "tomorrow" }, {}],
+    ["has an invalid expiration time", { expiration: "tomorrow" }, {}],
     ["is for other uses", { "usage-bootstrap-authentication": "false" }, {}],
-    ["has a group of others", { "auth-extra-groups": "system:masters" }, {}],
+    ["has a non-bootstrap group", { "auth-extra-groups": "system:masters" }, {}],
     ["has another id than its Secret", { "token-id": "abcdeg" }, {}],
     ["is in a Secret of another type", {}, { type: "Opaque" }],
   ])("is refused when it %s", async (_, data, more) => {
@@ -62,7 +62,7 @@ describe("a bootstrap token", () => {
     expect(await whoIs(api, token)).toBe(401);
   });
 
-  test("has no meaning in other namespaces, or when they are switched off", async () => {
+  test("is ignored in other namespaces, or if bootstrap tokens are disabled", async () => {
     await using api = await startServer();
     const path = secrets.replace("kube-system", "default");
     const secret = { metadata: { name: "bootstrap-token-abcdef" }, type: "bootstrap.kubernetes.io/token" };
@@ -74,10 +74,10 @@ describe("a bootstrap token", () => {
   });
 });
 
-describe("a webhook for tokens", () => {
+describe("a token webhook", () => {
   const known = { authenticated: true, user: { username: "ada", uid: "7", groups: ["dev"], extra: { a: ["b"] } } };
 
-  test("is asked once while its answer is valid, also about invalid tokens", async () => {
+  test("has its responses cached, even for invalid tokens", async () => {
     using webhook = await startReviewWebhook(({ token }) =>
       token === "good" ? known : { authenticated: false, error: "never seen" },
     );
@@ -140,7 +140,7 @@ describe("requests without credentials", () => {
   const codes = async (api: TestServer, ...paths: readonly string[]) =>
     Promise.all(paths.map(async (path) => (await api.call("GET", path, undefined, { user: null })).code));
 
-  test("can be refused, except for what keeps nodes in the cluster", async () => {
+  test("can be refused, except for the paths that nodes need to stay in the cluster", async () => {
     const extension = () => () => Promise.resolve(new Response("ca"));
     await using api = await startServer({ extension, access: accessWith({ anonymous: { enabled: false } }) });
     expect(await codes(api, "/version", "/readyz", "/kubun/v1/ca")).toEqual([401, 401, 200]);

@@ -71,7 +71,7 @@ describe("a claim's status", () => {
     return code === 200 ? code : answer.message;
   };
 
-  test("takes allocations only from users with the right for them", async () => {
+  test("accepts allocations only from authorized users", async () => {
     await using api = await startServer();
     await api.call("POST", claims, claim({}));
     await grant(api);
@@ -85,7 +85,7 @@ describe("a claim's status", () => {
     expect(await write(other, allocated, onNode("n1"))).toBe(200);
   });
 
-  test("takes the status of devices only from their driver on their node", async () => {
+  test("accepts device status only from their driver on their node", async () => {
     await using api = await startServer();
     await api.call("POST", claims, claim({}));
     expect((await api.call("PATCH", `${claims}/gpu/status`, allocated, mergePatch)).code).toBe(200);

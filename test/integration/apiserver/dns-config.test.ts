@@ -77,7 +77,7 @@ test.each([
 test.each([
   ["kube-dns", true],
   ["database", false],
-])("with a foreign pod network, a policy that allows egress to %s gets a warning: %p", async (name, isWarned) => {
+])("with a third-party pod network, a policy that allows egress to %s gets a warning: %p", async (name, isWarned) => {
   const { headers } = await api.call("POST", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", {
     metadata: { name },
     spec: { podSelector: {}, egress: [{ to: [{ podSelector: { matchLabels: { "k8s-app": name } } }] }] },

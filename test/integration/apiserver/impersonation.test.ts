@@ -46,7 +46,7 @@ test.each([
     { "impersonate-user": "system:serviceaccount:shop:web" },
     'serviceaccounts "web" is forbidden: User "jane" cannot impersonate resource "serviceaccounts" in API group "" in the namespace "shop"',
   ],
-])("%p needs the right to impersonate", async (headers, message) => {
+])("%p needs permission to impersonate", async (headers, message) => {
   await using api = await startServer();
   expect(await as(api, headers, jane)).toStartWith(message);
 });

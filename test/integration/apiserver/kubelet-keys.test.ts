@@ -40,7 +40,7 @@ test("a kubelet can use its certificate until its Node is deleted", async () => 
   expect([code, body.message]).toEqual([401, "the client certificate was revoked"]);
 });
 
-test("a renewal keeps the former keys for some time, another requester ends them", async () => {
+test("a renewal keeps the previous keys valid for a while, but a CSR from another requester revokes them", async () => {
   await using api = await startServer();
   const first = await issue(api, { username: "system:bootstrap:abcdef", groups: [] });
   const renewed = await issue(api, kubelet);
@@ -69,7 +69,7 @@ test("a certificate for a node that was made without a request is not accepted",
   expect(await codeFor(api, user)).toBe(401);
 });
 
-test("no request gives the groups of the cluster's own parts", async () => {
+test("no CSR grants the groups of cluster components", async () => {
   await using api = await startServer();
   for (const group of ["kubun:servers", "kubun:node:m1", "system:masters"]) {
     const names: Subject = [{ O: ["system:nodes", group] }, { CN: ["system:node:m1"] }];

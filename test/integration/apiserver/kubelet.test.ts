@@ -127,7 +127,7 @@ test("a binding does not raise the generation of a pod", async () => {
   expect([body.spec.nodeName !== undefined, body.metadata.generation]).toEqual([true, 1]);
 });
 
-test("the proxy of a node reaches its kubelet, also if the port is named", async () => {
+test("the proxy of a node reaches its kubelet, even if the port is named", async () => {
   const { nodeName } = (await api.call("GET", `${pods}/app`)).body.spec;
   const { Port } = (await api.call("GET", `/api/v1/nodes/${nodeName}`)).body.status.daemonEndpoints.kubeletEndpoint;
   for (const name of [nodeName, `${nodeName}:${Port}`]) {
@@ -182,7 +182,7 @@ describe("log", () => {
     [`${pods}/absent/log`, 404, 'pods "absent" not found'],
     [`${pods}/two/log`, 400, "a container name must be specified for pod two, choose one of: [main side]"],
     [`${pods}/two/log?container=third`, 400, "container third is not valid for pod two"],
-  ])("%s", async (path, code, message) => {
+  ])("GET %s fails with the expected status and message", async (path, code, message) => {
     const answer = await api.call("GET", path);
     expect([answer.code, answer.body.message]).toEqual([code, message]);
   });

@@ -49,7 +49,7 @@ describe("list", () => {
     ["fieldSelector=metadata.name%3Db", ["b"]],
     ["fieldSelector=metadata.name!%3Db,metadata.namespace%3Ddefault", ["a", "c"]],
     ["fieldSelector=metadata.name%3Da&labelSelector=name%3Db", []],
-  ])("?%s", async (query, expected) => {
+  ])("?%s selects the matching objects", async (query, expected) => {
     await using api = await withConfigMaps(["a", "b", "c"]);
     expect(namesOf(await api.call("GET", `${configMaps}?${query}`))).toEqual([...expected]);
   });
@@ -63,7 +63,7 @@ describe("list", () => {
     },
   );
 
-  test("of one name, at the newest and at an older version", async () => {
+  test("by name works at the newest and at an older resourceVersion", async () => {
     await using api = await withConfigMaps(["a", "b"]);
     await api.call("POST", "/api/v1/namespaces/kube-public/configmaps", configMap("a"));
     const { resourceVersion } = (await api.call("GET", configMaps)).body.metadata;
@@ -95,7 +95,7 @@ describe("list", () => {
 describe("pages", () => {
   const names = ["a", "b", "c", "d", "e"];
 
-  test("are of one snapshot", async () => {
+  test("come from one consistent snapshot", async () => {
     await using api = await withConfigMaps(names);
     const first = await api.call("GET", `${configMaps}?limit=2`);
     expect([namesOf(first), first.body.metadata.remainingItemCount]).toEqual([["a", "b"], 3]);
@@ -192,7 +192,7 @@ describe("resourceVersion", () => {
   });
 });
 
-describe("forms", () => {
+describe("response formats", () => {
   test("Table has the columns of the kind and partial objects", async () => {
     await using api = await withConfigMaps(["a"]);
     const { body } = await api.call("GET", `${configMaps}?limit=500`, undefined, { headers: { accept: tableAccept } });
@@ -206,14 +206,14 @@ describe("forms", () => {
     ["None", undefined],
     ["Object", "ConfigMap"],
     ["Metadata", "PartialObjectMetadata"],
-  ])("includeObject=%s", async (include, kind) => {
+  ])("a Table honors includeObject=%s", async (include, kind) => {
     await using api = await withConfigMaps(["a"]);
     const path = `${configMaps}/a?includeObject=${include}`;
     const { body } = await api.call("GET", path, undefined, { headers: { accept: tableAccept } });
     expect(body.rows[0].object?.kind).toBe(kind);
   });
 
-  test("PartialObjectMetadata, one and many", async () => {
+  test("PartialObjectMetadata is served for objects and lists", async () => {
     await using api = await withConfigMaps(["a"]);
     const as = (kind: string) => ({ headers: { accept: `application/json;as=${kind};g=meta.k8s.io;v=v1` } });
     const one = await api.call("GET", `${configMaps}/a`, undefined, as("PartialObjectMetadata"));
@@ -226,7 +226,7 @@ describe("forms", () => {
     ]);
   });
 
-  test("YAML in and out", async () => {
+  test("YAML is accepted and returned", async () => {
     await using api = await startServer();
     const yaml = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\ndata:\n  mode: '0644'\n";
     const headers = { "content-type": "application/yaml", accept: "application/yaml" };

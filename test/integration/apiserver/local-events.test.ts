@@ -18,7 +18,7 @@ async function take(events: AsyncIterable<WatchEvent<ConfigMap>>, count: number)
   return taken;
 }
 
-test("an event is decoded once for all of them, and equals that of other clients", async () => {
+test("a watch event is decoded once for all in-process clients, and matches what remote clients receive", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
   await api.call("POST", configMaps, configMap("before"));
@@ -47,7 +47,7 @@ test("an event is decoded once for all of them, and equals that of other clients
   abort.abort();
 });
 
-test("an event with only metadata equals that of other clients", async () => {
+test("a metadata-only event matches what remote clients receive", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
   const { resourceVersion } = (await client.list(resource)).metadata;
@@ -83,7 +83,7 @@ test("lists share objects with events for clients that do not change them", asyn
   });
 });
 
-test("a client can shorten the time of its request", async () => {
+test("a client can shorten its request timeout", async () => {
   const { storage, faults } = faulty();
   await using api = await startServer({ storage });
   const txn = storage.txn;

@@ -225,7 +225,7 @@ test("an expression that does not compile or has another type is refused when it
   ]);
 });
 
-test("a policy is refused by the rules of its kind and by those of the compiler", async () => {
+test("a policy is checked by both API validation and the CEL compiler", async () => {
   await using api = await startServer();
   const matchConstraints = { resourceRules: [{ ...rule("configmaps"), operations: ["DELETE"] }] };
   const spec = { matchConstraints, mutations: [jsonPatch("[")], reinvocationPolicy: "Never" };

@@ -87,7 +87,7 @@ describe("create", () => {
       "metadata.name",
     ],
     ["of another kind", { ...configMap("a"), kind: "Secret" }, 400, "BadRequest", "cannot be handled as a ConfigMap"],
-    ["that is no JSON", "{", 400, "BadRequest", ""],
+    ["that is not JSON", "{", 400, "BadRequest", ""],
     ["that is empty", "", 400, "BadRequest", ""],
   ])("an object %s is refused", async (_what, body, code, reason, message) => {
     await using api = await startServer();
@@ -126,7 +126,7 @@ describe("create", () => {
 describe("unknown and duplicate fields", () => {
   const body = '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"dta":{},"data":{"x":"1","x":"2"}}';
 
-  test("Strict refuses", async () => {
+  test("are rejected with fieldValidation=Strict", async () => {
     await using api = await startServer();
     const answer = await api.call("POST", `${configMaps}?fieldValidation=Strict`, body);
     expect([answer.code, answer.body.reason]).toEqual([400, "BadRequest"]);
@@ -150,7 +150,7 @@ describe("unknown and duplicate fields", () => {
     expect([answer.code, answer.headers.get("warning")]).toEqual([201, null]);
   });
 
-  test("apply to patches, too", async () => {
+  test("are also checked in patches", async () => {
     await using api = await startServer();
     await api.call("POST", configMaps, configMap("a"));
     const patch = (how: string) =>
@@ -243,7 +243,7 @@ describe("update", () => {
 });
 
 describe("patch", () => {
-  test("each kind of patch", async () => {
+  test("supports every patch type", async () => {
     await using api = await startServer();
     await api.call("POST", deployments, deployment("web"));
     const container = { name: "main", env: [{ name: "A", value: "1" }] };
@@ -259,7 +259,7 @@ describe("patch", () => {
     expect([replaced.code, replaced.body.spec.replicas]).toEqual([200, 7]);
   });
 
-  test("an unknown kind of patch is 415", async () => {
+  test("an unknown patch type returns 415", async () => {
     await using api = await startServer();
     await api.call("POST", configMaps, configMap("a"));
     for (const type of ["application/json", "application/apply-patch+cbor"]) {
@@ -399,7 +399,7 @@ describe("delete", () => {
     expect(left.body.items.map((item: { metadata: { name: string } }) => item.metadata.name)).toEqual(["b"]);
   });
 
-  test("drops the namespace of an object whose kind has none", async () => {
+  test("drops the namespace of an object that is cluster-scoped", async () => {
     await using api = await startServer();
     const path = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
     const role = { metadata: { name: "reader", namespace: "default" } };
@@ -491,7 +491,7 @@ describe("paths and methods", () => {
     ["GET", "/api/v1/namespaces/default/configmaps/%ff", 400, "BadRequest"],
     ["GET", "/api/v1/namespaces/default/configmaps/kube-system%2Fa", 400, "BadRequest"],
     ["GET", "/api/v1/namespaces/default%2Fx/configmaps/a", 400, "BadRequest"],
-  ])("%s %s is %d", async (method, path, code, reason) => {
+  ])("%s %s returns %d", async (method, path, code, reason) => {
     await using api = await startServer();
     const answer = await api.call(method, path, method === "GET" ? undefined : {});
     expect([answer.code, answer.body.kind, answer.body.reason]).toEqual([code, "Status", reason]);

@@ -31,7 +31,7 @@ const problemOf = async (api: TestServer, token: string): Promise<string> =>
   (await api.call("POST", tokenReviews, { spec: { token } })).body.status.error;
 
 describe("a token of an OpenID Connect issuer", () => {
-  test("makes a user with prefix, groups and the id of the credential", async () => {
+  test("authenticates a user with a prefix, groups and a credential ID", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     const token = await issuer.sign({ groups: ["dev", "ops"], jti: "t1" });
@@ -64,7 +64,7 @@ describe("a token of an OpenID Connect issuer", () => {
     expect(await whoIs(api, await issuer.sign({ sub: "eve" }, noId))).toMatchObject({ username: "oidc:eve" });
   });
 
-  test("is refused", async () => {
+  test("is rejected if it is invalid", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     const now = seconds();
@@ -129,7 +129,7 @@ describe("a token of an OpenID Connect issuer", () => {
     expect(await whoIs(api, await twice("kubun", "other"))).toBe(401);
   });
 
-  test("with huge claims is served or refused, and others are not held up", async () => {
+  test("with huge claims is served or refused, and others are not blocked", async () => {
     using issuer = await startIssuer();
     const slow = issuer.configuration({
       claimValidationRules: [
@@ -161,10 +161,10 @@ describe("an issuer that", () => {
   });
 
   test.each<readonly [string, (issuer: IssuerServer) => Response, string]>([
-    ["is another one", () => Response.json({ issuer: "https://x", jwks_uri: "https://x" }), "did not match"],
-    ["names keys without TLS", ({ url }) => Response.json({ issuer: url, jwks_uri: "http://x/keys" }), "https://"],
+    ["reports another issuer", () => Response.json({ issuer: "https://x", jwks_uri: "https://x" }), "did not match"],
+    ["serves its keys without TLS", ({ url }) => Response.json({ issuer: url, jwks_uri: "http://x/keys" }), "https://"],
     ["is broken", () => new Response("oops", { status: 500 }), "oops"],
-    ["answers no JSON", () => new Response("<html>"), "json parse error"],
+    ["does not return JSON", () => new Response("<html>"), "json parse error"],
   ])("%s is named in the review of its tokens", async (_, answer, why) => {
     using issuer = await startIssuer();
     issuer.answer = () => answer(issuer);
@@ -172,7 +172,7 @@ describe("an issuer that", () => {
     expect(await problemOf(api, await issuer.sign())).toContain(why);
   });
 
-  test("gets unknown keys asked for is not flooded", async () => {
+  test("is named by tokens with unknown keys is not flooded with key requests", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     await whoIs(api, await issuer.sign());
@@ -211,7 +211,7 @@ describe("expressions of an issuer", () => {
     hd: "example.com",
   };
 
-  test("make the user", async () => {
+  test("map claims to the user", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration(mapped));
     expect(await whoIs(api, await issuer.sign(claims))).toEqual({
@@ -236,7 +236,7 @@ describe("expressions of an issuer", () => {
   });
 });
 
-test("issuers can change while the server runs, and those that stay keep their keys", async () => {
+test("issuers can change while the server runs, and unchanged issuers keep their keys", async () => {
   using first = await startIssuer();
   using second = await startIssuer();
   await using api = await startWith(first.configuration());

@@ -79,7 +79,7 @@ test("a request must prove the possession of its key", async () => {
   expect((await request({ stubPKCS10Request: "AAAA" })).body.message).toEndWith("must be a valid PKCS#10 CSR");
 });
 
-test("an answer needs the right to sign, the requested key and the present time, and is final", async () => {
+test("issuing a certificate requires the sign permission, the requested key and the current time, and is final", async () => {
   const created: PodCertificateRequest = (await request()).body;
   const good = await issued(created, Date.now());
   const { status } = await issued({ ...created, spec: { ...spec, stubPKCS10Request: await stub() } }, Date.now());
@@ -93,7 +93,7 @@ test("an answer needs the right to sign, the requested key and the present time,
   expect(await refusalOf(denied(accepted.body, Date.now()))).toContain("immutable after");
 });
 
-test("a bundle of a signer needs the right to attest for it", async () => {
+test("a bundle of a signer needs permission to attest for it", async () => {
   const publish = async (signer: string) => {
     const bundle = {
       metadata: { name: `${signer.replace("/", ":")}:a` },

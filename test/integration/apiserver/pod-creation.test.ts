@@ -63,7 +63,7 @@ describe.each([
     expect(second.spec === first.spec).toBe(isOn);
   });
 
-  describe("a pod like an earlier one", () => {
+  describe("a pod identical to an earlier pod", () => {
     test.each([
       ["plain", pod("")],
       [
@@ -72,7 +72,7 @@ describe.each([
       ],
       ["that is owned", pod("", {}, { ownerReferences: [owner] })],
       ["with a claim that is named after it", pod("", { volumes: [{ name: "v", ephemeral: ephemeral() }] })],
-    ])("becomes what the first became: %s", async (_, like) => {
+    ])("is stored with the same fields: %s", async (_, like) => {
       await using api = await start();
       const named = (name: string) => ({ ...like, metadata: { ...like.metadata, name } });
       const [first, second] = await make(api, [named("a"), named("b-1")]);
@@ -137,7 +137,7 @@ describe.each([
     });
   });
 
-  describe("the next pod is created by the new state of", () => {
+  describe("the next pod's admission reflects a change to", () => {
     test("a LimitRange", async () => {
       await using api = await start();
       await make(api, [pod("a")]);

@@ -117,11 +117,11 @@ describe("an eviction", () => {
     ["pending", { phase: "Pending", ready: false }, "evicted"],
     ["succeeded", { phase: "Succeeded", ready: false }, "evicted"],
     ["failed", { phase: "Failed", ready: false }, "evicted"],
-    ["unready, and may always go", { ready: false, policy: "AlwaysAllow" }, "evicted"],
+    ["unready, with AlwaysAllow", { ready: false, policy: "AlwaysAllow" }, "evicted"],
     ["unready, and enough others are healthy", { ready: false, budget: { currentHealthy: 2 } }, "evicted"],
     ["unready, and too few others are healthy", { ready: false }, "untouched"],
-    ["ready, though unready ones may always go", { policy: "AlwaysAllow" }, "untouched"],
-  ] as const)("of a pod that is %s", async (_, setup: Setup, after) => {
+    ["ready, with AlwaysAllow", { policy: "AlwaysAllow" }, "untouched"],
+  ] as const)("follows the unhealthy pod eviction policy for a pod that is %s", async (_, setup: Setup, after) => {
     await using api = await startWithPod({ ...setup, budget: { disruptionsAllowed: 0, ...setup.budget } });
     const { resourceVersion } = await metadataOf(api);
     for (const options of [{ dryRun: ["All"] }, { preconditions: { resourceVersion } }]) {
@@ -156,7 +156,7 @@ describe("an eviction", () => {
     expect(await evict(full)).toMatchObject({ answer: { code: 429 }, budget: [0, []], pod: "untouched" });
   });
 
-  test("of a pod that changes meanwhile is tried again, unless it names the resourceVersion", async () => {
+  test("of a pod that changes meanwhile is retried, unless it names the resourceVersion", async () => {
     const label = (api: TestServer) => api.call("PATCH", `${pods}/a`, { metadata: { labels: { y: "1" } } }, mergePatch);
     await using api = await startWithRace({}, label);
     expect(await evict(api)).toMatchObject({ answer: { code: 201 }, budget: [0, ["a"]], pod: "evicted" });
@@ -202,7 +202,7 @@ describe("a binding", () => {
   });
 });
 
-describe("a stale resourceVersion or another object's uid is a conflict, and the present ones are none, for", () => {
+describe("a stale resourceVersion or a wrong uid causes a conflict, and current values do not, for", () => {
   const certificates = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
   type Precondition = { readonly uid?: string; readonly resourceVersion?: string };
   type Write = (api: TestServer, precondition: Precondition) => Promise<Answer>;
@@ -280,7 +280,7 @@ describe("a stale resourceVersion or another object's uid is a conflict, and the
     for (const precondition of [{ uid, resourceVersion }]) expect((await write(api, precondition)).code).toBe(200);
   });
 
-  test("tokens, which know the uid only", async () => {
+  test("TokenRequests, which check only the uid", async () => {
     await using api = await startServer();
     const { body } = await api.call("POST", accounts, serviceAccount);
     const ask = async (uid: string) =>

@@ -40,24 +40,27 @@ async function asJson(path: string): Promise<KubeObject> {
   return decodeBody({ bytes: new TextEncoder().encode(text), contentType: "application/json" }).object;
 }
 
-describe("a single response", () => {
-  test.each([`${pods}/web`, `${deployments}/web`, "/api/v1/namespaces/default"])("GET %s", async (path) => {
-    const { code, contentType, object } = await ask("GET", path);
-    expect({ code, contentType }).toEqual({ code: 200, contentType: protobuf });
-    expect(object).toEqual(await asJson(path));
-  });
+describe("a protobuf response", () => {
+  test.each([`${pods}/web`, `${deployments}/web`, "/api/v1/namespaces/default"])(
+    "to GET %s matches the JSON response",
+    async (path) => {
+      const { code, contentType, object } = await ask("GET", path);
+      expect({ code, contentType }).toEqual({ code: 200, contentType: protobuf });
+      expect(object).toEqual(await asJson(path));
+    },
+  );
 
   test("a list is the same as in JSON", async () => {
     const { object } = await ask("GET", `${pods}?limit=1&labelSelector=app`);
     expect(object).toEqual(await asJson(`${pods}?limit=1&labelSelector=app`));
   });
 
-  test("an empty list", async () => {
+  test("can be an empty list", async () => {
     const { object } = await ask("GET", "/apis/batch/v1/cronjobs");
     expect(object).toMatchObject({ apiVersion: "batch/v1", kind: "CronJobList", metadata: {} });
   });
 
-  test("create, patch, delete", async () => {
+  test("is returned for create, patch and delete", async () => {
     const created = await ask("POST", configMaps, { body: configMap("made") });
     expect([created.code, created.object.kind, created.object.metadata.name]).toEqual([201, "ConfigMap", "made"]);
     const deleted = await ask("DELETE", `${configMaps}/made`);
@@ -71,7 +74,7 @@ describe("a single response", () => {
     expect(refused).toMatchObject({ code: 406, contentType: "application/json", object: { reason: "NotAcceptable" } });
   });
 
-  test("PartialObjectMetadata", async () => {
+  test("can be PartialObjectMetadata", async () => {
     const one = await ask("GET", `${pods}/web`, { accept: `${protobuf}${partial}` });
     const { metadata } = await asJson(`${pods}/web`);
     expect(one.object).toEqual({ apiVersion: "meta.k8s.io/v1", kind: "PartialObjectMetadata", metadata });
@@ -79,7 +82,7 @@ describe("a single response", () => {
     expect(list.object).toMatchObject({ kind: "PartialObjectMetadataList", items: [{ metadata }] });
   });
 
-  test("scales and discovery; /version has no protobuf", async () => {
+  test("is returned for scales and discovery, but not for /version", async () => {
     expect((await ask("GET", `${deployments}/web/scale`)).object).toMatchObject({
       kind: "Scale",
       spec: { replicas: 1 },
@@ -91,7 +94,7 @@ describe("a single response", () => {
 });
 
 describe("watch", () => {
-  test("events are frames with their length, around objects with envelopes", async () => {
+  test("events are length-prefixed frames that contain enveloped objects", async () => {
     const initial = "allowWatchBookmarks=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
     await using events = await watchFrames(api, `${configMaps}?${initial}`);
     expect(events.contentType).toBe(`${protobuf};stream=watch`);

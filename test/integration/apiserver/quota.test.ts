@@ -64,7 +64,7 @@ describe("a quota", () => {
     expect((await api.call("POST", `${pods}?dryRun=All`, pod("b"))).code).toBe(403);
   });
 
-  test("is never exceeded by requests at the same time", async () => {
+  test("is never exceeded by concurrent requests", async () => {
     await using api = await start();
     await limit(api, { pods: "7" });
     const answers = await Promise.all(

@@ -99,7 +99,7 @@ describe("a user cannot grant permissions that the user does not hold", () => {
     expect(other.code).toBe(403);
   });
 
-  test("nor by an aggregated role", async () => {
+  test("through an aggregated role", async () => {
     await using api = await startServer();
     await give(api, "manager", manageRoles);
     const gathering = {
@@ -111,7 +111,7 @@ describe("a user cannot grant permissions that the user does not hold", () => {
     );
   });
 
-  test("nor with the permissions of users that can be impersonated", async () => {
+  test("by relying on the permissions of users that they can impersonate", async () => {
     await using api = await startServer();
     await give(api, "manager", manageRoles);
     const headers = { "impersonate-user": "jane" };
@@ -177,7 +177,7 @@ describe("a SubjectAccessReview has the reason", () => {
   });
 });
 
-test("a policy's parameters need the right to read them", async () => {
+test("a policy's parameters need permission to read them", async () => {
   await using api = await startServer();
   const group = "admissionregistration.k8s.io";
   await give(api, "manager", { apiGroups: [group], resources: ["*"], verbs: ["*"] });

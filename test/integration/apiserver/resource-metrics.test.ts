@@ -53,7 +53,7 @@ function resourceMetrics(node: string, nowMs: number): string {
 
 const coresOf = (cpu: string): number => Math.round(Number.parseInt(cpu, 10) / 1e7) / 100;
 
-test("nodes that are ready, and the pods that selectors choose, have their usage", async () => {
+test("usage is reported for ready nodes and for selected pods", async () => {
   const nodes = (await api.call("GET", `${metrics}/nodes`)).body;
   expect(nodes).toMatchObject({
     kind: "NodeMetricsList",
@@ -70,7 +70,7 @@ test("nodes that are ready, and the pods that selectors choose, have their usage
   expect((await api.call("GET", `${metrics}/namespaces/other/pods`)).body.items).toEqual([]);
 });
 
-test("one object, a table, and refusals", async () => {
+test("serves single objects and tables, and rejects invalid requests", async () => {
   const one = await api.call("GET", `${metrics}/namespaces/default/pods/other`);
   expect(one.body).toMatchObject({ kind: "PodMetrics", metadata: { name: "other" } });
   const accept = "application/json;as=Table;g=meta.k8s.io;v=v1";
@@ -91,7 +91,7 @@ test("one object, a table, and refusals", async () => {
   expect((await api.call("GET", `${metrics}/nodes`, undefined, { user })).code).toBe(403);
 });
 
-test("protobuf is for clients that prefer it", async () => {
+test("protobuf is served to clients that prefer it", async () => {
   const accept = "application/vnd.kubernetes.protobuf,application/json";
   const { headers, text } = await api.call("GET", `${metrics}/nodes`, undefined, { headers: { accept } });
   expect(headers.get("content-type")).toBe("application/vnd.kubernetes.protobuf");

@@ -42,7 +42,7 @@ describe("IP families", () => {
         [{ clusterIP: "None", selector: {} }, "RequireDualStack IPv6,IPv4 None"],
       ],
     },
-  ])("of new Services with the ranges $options.serviceCidr", async ({ options, cases }) => {
+  ])("are assigned to new Services with the ranges $options.serviceCidr", async ({ options, cases }) => {
     await using api = await startServer(options);
     for (const [index, [spec, expected]] of cases.entries()) {
       expect(outcomeOf(await api.call("POST", services, service(`s${index}`, spec)))).toContain(expected);
@@ -128,7 +128,7 @@ describe("ClusterIPs", () => {
     }
   });
 
-  test("stay after updates without them", async () => {
+  test("are preserved by updates that omit them", async () => {
     await using api = await startServer();
     const { body } = await api.call("POST", services, service("a"));
     const replaced = await api.call("PUT", `${services}/a`, service("a", { ports: [{ port: 81 }] }));

@@ -51,7 +51,7 @@ function folderFor(plugin: string, ...documents: readonly object[]) {
   return { path: staticManifestsDir, write, admission: admissionSettings(flags as unknown as NodeConfig) };
 }
 
-test("a policy of a file holds from the first request, also for the policies of the API", async () => {
+test("a policy from a file applies from the first request, also for the policies of the API", async () => {
   const list = { apiVersion, kind: "ValidatingAdmissionPolicyBindingList", items: [{ ...binding, kind: undefined }] };
   const guard = policy("request.operation != 'DELETE'", "validatingadmissionpolicies");
   const { admission } = folderFor("ValidatingAdmissionPolicy", guard, list);
@@ -63,7 +63,7 @@ test("a policy of a file holds from the first request, also for the policies of 
   expect((await api.call("DELETE", `${path}/kept`)).body.message).toContain(`'${name}' denied request`);
 });
 
-test("changed files take effect, also for pods of a known template, and a mistake changes nothing", async () => {
+test("changed files take effect, also for pods of a known template, and an invalid file changes nothing", async () => {
   const world = createFakeWorld();
   const folder = folderFor("ValidatingAdmissionPolicy", policy("false"), binding);
   await using api = await startServer({ world, admission: folder.admission });

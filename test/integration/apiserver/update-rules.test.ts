@@ -21,7 +21,7 @@ test("a PUT does not bring back a deleted object that it names by uid", async ()
   expect(await put(leases, "gone", { uid: "1", resourceVersion: "1" })).toBe(404);
 });
 
-test("a PUT that creates needs the right to create", async () => {
+test("a PUT that creates needs permission to create", async () => {
   const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
   const metadata = { name: "updater" };
   const rules = [{ apiGroups: ["coordination.k8s.io"], resources: ["leases"], verbs: ["update"] }];

@@ -215,7 +215,7 @@ describe("a policy matches", () => {
     expect((await api.call("POST", hpa, scaler)).code).toBe(201);
   });
 
-  test("no policies, so that a wrong one can be deleted", async () => {
+  test("no admission policies, so that a broken policy can be deleted", async () => {
     await using api = await startServer();
     const everything = { apiGroups: ["*"], apiVersions: ["*"], resources: ["*"], operations: ["*"] };
     await bind(api, [{ expression: "false" }], { policy: { matchConstraints: { resourceRules: [everything] } } });

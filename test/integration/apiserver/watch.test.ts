@@ -84,7 +84,7 @@ describe("watch", () => {
     other.close();
   });
 
-  test("of one object, by path and by field", async () => {
+  test("can select one object by path or by field selector", async () => {
     await using api = await startServer();
     const byField = await api.watch(`${configMaps}?fieldSelector=metadata.name%3Db`);
     const byPath = await api.watch("/api/v1/watch/namespaces/default/configmaps/b");
@@ -120,7 +120,7 @@ describe("watch", () => {
     for (const watch of watches) watch.close();
   });
 
-  test("from a resourceVersion older than the window ends with 410", async () => {
+  test("from a resourceVersion older than the watch cache ends with 410", async () => {
     await using api = await startServer({ limits: { watchWindowEvents: 3 } });
     const from = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
     for (let index = 0; index < 10; index++) await api.call("POST", configMaps, configMap(`n${index}`));
@@ -135,7 +135,7 @@ describe("watch", () => {
     expect(await watch.next()).toBeUndefined();
   });
 
-  test("can be resumed from every version in the window, which large objects leave sooner", async () => {
+  test("can resume from every version in the watch cache, which evicts large objects sooner", async () => {
     await using api = await startServer({ limits: { watchWindowBytes: 100_000 } });
     const big = { x: "y".repeat(20_000) };
     const versions: string[] = [];
@@ -175,7 +175,7 @@ describe("watch", () => {
     expect(text).not.toContain("apiserver_registered_watchers{");
   });
 
-  test("old events leave the window, but the newest hundred stay", async () => {
+  test("old events are evicted from the watch cache, except for the newest hundred", async () => {
     const world = createFakeWorld();
     await using api = await startServer({ world, limits: { watchWindowMs: 1_000 } });
     const versions: string[] = [];
@@ -203,7 +203,7 @@ describe("watch", () => {
     expect([await firstAfter(18), await firstAfter(19)]).toEqual(["gone", "n20"]);
   });
 
-  test("from the edge of the window works", async () => {
+  test("can start at the oldest resourceVersion in the watch cache", async () => {
     await using api = await startServer({ limits: { watchWindowEvents: 3 } });
     const versions: string[] = [];
     for (let index = 0; index < 10; index++) {
@@ -294,7 +294,7 @@ describe("formats of a watch", () => {
     watch.close();
   });
 
-  test("PartialObjectMetadata", async () => {
+  test("PartialObjectMetadata: events contain only metadata", async () => {
     await using api = await startServer();
     const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
     const watch = await api.watch(configMaps, { headers: { accept } });

@@ -65,7 +65,7 @@ test.each([
   ["/app", "/app/"],
   ["/book/guide?q=1", "/book/guide/?q=1"],
   ["/", "/app/"],
-])("a browser is led from %s to %s", async (path, location) => {
+])("a browser is redirected from %s to %s", async (path, location) => {
   expect((await send(path, { headers: { accept: "text/html" } })).headers.get("location")).toBe(location);
 });
 

@@ -439,7 +439,7 @@ describe("webhooks that fail", () => {
   });
 
   test.each<[string, Answer, string]>([
-    ["another review's", () => ({ uid: "other" }), 'expected response.uid="'],
+    ["for another review", () => ({ uid: "other" }), 'expected response.uid="'],
     [
       "none",
       () => Response.json({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview" }),

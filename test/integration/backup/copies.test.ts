@@ -29,8 +29,8 @@ const states = async () => (await cluster.listBackups()).map(stateOfBackup);
 const untilStates = (...wanted: string[]) =>
   cluster.until(wanted.join(), async () => (await states()).join() === wanted.join(), 5_000);
 
-describe("a lost copy", () => {
-  test("on a node is reported, and made again", async () => {
+describe("a lost backup copy", () => {
+  test("on a node is reported, and recreated", async () => {
     await cluster.backUp();
     await cluster.listBackups();
     // Block the replacement until the problem has been observed.
@@ -46,7 +46,7 @@ describe("a lost copy", () => {
     expect(await cluster.problems()).toEqual([]);
   });
 
-  test("in S3 is made again, and an idle cluster rarely runs restic and writes nothing", async () => {
+  test("in S3 is recreated, and an idle cluster rarely runs restic and writes nothing", async () => {
     const { metadata } = await cluster.backUp(bucket);
     await cluster.listBackups();
     const startMs = cluster.clock.monotonicMs();
@@ -60,7 +60,7 @@ describe("a lost copy", () => {
     expect(await cluster.problems()).toEqual([]);
   });
 
-  test("in a directory is a problem until its disk returns, or until the user starts over", async () => {
+  test("in a directory is reported as a problem until its disk returns, or until the user starts over", async () => {
     await cluster.backUp(directory);
     const disk = new Map(cluster.restic.repositories);
     cluster.wipe(directory);
@@ -80,7 +80,7 @@ describe("a lost copy", () => {
     expect(await states()).toEqual(["Lost", "Failed", "Completed"]);
   });
 
-  test("on a deleted node is made again at once, and once more when the node is back", async () => {
+  test("on a deleted node is recreated at once, and once more when the node is back", async () => {
     await cluster.backUp();
     await cluster.listBackups();
     await cluster.client.delete(resourceReferences.nodes, { name: "m3" });
@@ -122,7 +122,7 @@ test("a repository from which data files vanish is verified", async () => {
   await cluster.untilBackup(name, ({ status }) => loseFile() && status!.verification, 10_000);
 });
 
-test("a backup that was made while the clock was ahead is reported, and spoils no later one", async () => {
+test("a backup that was made while the clock was ahead is reported, and does not affect later backups", async () => {
   cluster.clock.errorMs = 30 * dayMs;
   const spec = { schedule: "@every 24h", target: targetOf(directory) };
   await cluster.client.create(backupSchedules, { metadata: { name: "daily" }, spec });

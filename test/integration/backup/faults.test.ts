@@ -31,7 +31,7 @@ test.each([1, 2, 3, 4])("a backup is complete although request %d to a repositor
   expect(backup.status).toMatchObject({ phase: "Completed", errors: [] });
 });
 
-test("a repository host that fails in the middle of a backup costs only its own copies", async () => {
+test("a repository host that fails in the middle of a backup loses only its own copies", async () => {
   let count = 0;
   // The first requests prepare the repositories.
   cluster.refuses = (nodeName, route) => nodeName === "m3" && route === "grant" && ++count > 2;
@@ -88,7 +88,7 @@ test("a verification names the repositories that fail, and checks the others", a
   ]);
 });
 
-test("a repository that cannot be pruned holds up only the backups that have data in it", async () => {
+test("a repository that cannot be pruned blocks only the backups that have data in it", async () => {
   const onBoth = (await cluster.backUp()).metadata.name!;
   await cluster.setReady("m3", false);
   const onOne = await cluster.backUp();
@@ -108,7 +108,7 @@ test("a repository that cannot be pruned holds up only the backups that have dat
   expect(tags).not.toContain(`backup=${onBoth}`);
 });
 
-test("a claim fails over to its newest backup when its node and one repository host are lost", async () => {
+test("a PVC fails over to its newest backup when its node and one repository host are lost", async () => {
   await cluster.addVolume("wiki", "m3", { annotations: { [localAnnotations.failoverAfter]: "30s" } });
   await cluster.backUp();
   cluster.files.set("m3/wiki", "wiki v2");

@@ -26,7 +26,7 @@ const common = (name: string, members: 1 | 3 = 1) => ({
 
 const podFailures = { startMs: 10, crashing: 0.1 };
 
-test("agent bench scheduler, with three members", async () => {
+test("agent bench scheduler runs with three members", async () => {
   const workload = workloads.find(({ name }) => name === "SchedulingPodAntiAffinity")!;
   const size = { nodes: 20, initPods: 5, pods: 10 };
   const figures = await runScheduler({ ...common("scheduler", 3), workload, size });
@@ -35,7 +35,7 @@ test("agent bench scheduler, with three members", async () => {
   expect(figures.podsPerSecond).toBeGreaterThan(0);
 });
 
-test("agent bench million", async () => {
+test("agent bench million runs to completion", async () => {
   const figures = await runMillion({
     ...common("million"),
     nodes: 5,
@@ -50,7 +50,7 @@ test("agent bench million", async () => {
   expectWords(reportMillion(figures), "50 pods on 5 nodes");
 });
 
-test("agent bench api", async () => {
+test("agent bench api runs to completion", async () => {
   const figures = await runApi({ ...common("api"), objects: 20, concurrency: 4, secondsEach: 0.1 });
   const rates = Object.keys(figures).filter((name) => name.endsWith("PerSecond"));
   expect(rates).toEqual(["get", "create", "patch", "list", "list500"].map((name) => `${name}PerSecond`));
@@ -59,7 +59,7 @@ test("agent bench api", async () => {
   expectWords(reportApi(figures), "pod updates");
 });
 
-test("agent bench reconcile", async () => {
+test("agent bench reconcile runs to completion", async () => {
   const sizes = {
     nodes: 4,
     deployments: [1, 3],

@@ -46,7 +46,7 @@ test.each(isLongRun ? [1, 2, 3, 4] : [1])("no connection fails while all CAs are
   }
 });
 
-test("a replacement waits for a node that is off", async () => {
+test("a CA rotation waits for a node that is down", async () => {
   const cluster = await startCluster(4);
   cluster.workers[0]!.isOff = true;
   await cluster.replace("ca");

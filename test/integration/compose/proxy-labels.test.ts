@@ -8,7 +8,7 @@ import { RouteTable } from "#features/ingress/api/routing/table.ts";
 import { hostOf, parseTarget } from "#features/ingress/proxy/request/request-target.ts";
 import { caddyCases, partsOf, traefikCases } from "../../peers/proxy-label-cases.ts";
 
-test.each([...traefikCases, ...caddyCases])("$name", ({ services, answers, withheld = [] }) => {
+test.each([...traefikCases, ...caddyCases])("converts the labels: $name", ({ services, answers, withheld = [] }) => {
   const entries = Object.entries(services).map(([name, labels]) => [name, { image: "a", labels }]);
   const { keys, get, warnings } = convert(JSON.stringify({ services: Object.fromEntries(entries) }));
   const ingresses = keys.filter((key) => key.startsWith("Ingress/")).map((key) => get<Ingress>(key));

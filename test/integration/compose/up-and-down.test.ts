@@ -294,7 +294,7 @@ describe("up", () => {
     expect(await project.objects(/^(Deployment|Service)/)).toEqual([]);
   });
 
-  test("lists every obstacle, and changes nothing", async () => {
+  test("lists every blocking error, and changes nothing", async () => {
     const project = await deploy({ db: { volumes: ["data:/data"] }, orphan: {} });
     const { namespace } = project;
     await cluster.client.delete(claims, { namespace, name: "data" });

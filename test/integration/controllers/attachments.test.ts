@@ -83,7 +83,7 @@ test("an exclusive volume moves to another node only after the first one has unm
   await cluster.until(() => !cluster.nodes.get("n1")?.status?.volumesAttached?.length);
 });
 
-test("the successor of a pod with a ReadWriteOnce claim goes to another node only when that pod is gone", async () => {
+test("the successor of a pod with a ReadWriteOnce PVC goes to another node only when that pod is gone", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client } = cluster;
   for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
@@ -124,7 +124,7 @@ test("a shared volume is attached to all its nodes, and detached from a dead nod
   await attached.become("n2");
 });
 
-test("a node reads the volumes of its pods and their Secrets, and no volume that a claim only names", async () => {
+test("a node reads the volumes of its pods and their Secrets, and no volume that a PVC only names", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const key = (name: string) => ({ namespace: "kube-system", name });
@@ -159,7 +159,7 @@ test("a node reads the volumes of its pods and their Secrets, and no volume that
   await attachedNodes(cluster).become("n1");
 });
 
-test("a claim keeps its capacity until the node has grown the volume, and its attributes class while it uses it", async () => {
+test("a PVC keeps its capacity until the node has grown the volume, and its attributes class while it uses it", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const classes = cluster.informers.informer(volumeAttributesClasses);

@@ -44,7 +44,7 @@ test("cluster-info names the cluster, signed with each token, for everyone", asy
   await find((data) => !("jws-kubeconfig-abcdef" in data));
 });
 
-test("a token is deleted at its end", async () => {
+test("a token is deleted when it expires", async () => {
   await using cluster = await startCluster({ controllers: true });
   const informer = cluster.informers.informer(secrets);
   const end = (ms: number) => ({ expiration: formatTime(Date.now() + ms) });

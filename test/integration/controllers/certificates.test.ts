@@ -58,7 +58,7 @@ test("a kubelet renews its certificate by itself", async () => {
   expect(certificate.verify(new X509Certificate(ca.certificate).publicKey)).toBe(true);
 });
 
-test("other users need a right to get the certificate of a node", async () => {
+test("other users need permission to get the certificate of a node", async () => {
   await using cluster = await start();
   const jane: UserInfo = { username: "jane", groups: ["joiners", "system:authenticated"] };
   const group = { kind: "Group", apiGroup: "rbac.authorization.k8s.io", name: "joiners" };
@@ -143,7 +143,7 @@ test("approval and signing need permissions on the signer, and system:masters is
   );
 });
 
-test("a right to add nodes is not one to replace them", async () => {
+test("permission to add nodes does not allow replacing them", async () => {
   await using cluster = await start();
   const { nodes } = resourceReferences;
   const robot: UserInfo = { username: "system:bootstrap:abcdef", groups: ["joiners", "system:authenticated"] };

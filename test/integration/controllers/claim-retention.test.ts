@@ -32,7 +32,7 @@ test.each([
   ["Running", { replicas: 1 }],
   ["Succeeded", { replicas: 1 }],
   ["Running", { persistentVolumeClaimRetentionPolicy: { whenScaled: "Retain" } }],
-])("the claim of a terminating pod in the phase %s is kept after %j", async (phase, spec) => {
+])("the PVC of a terminating pod in the phase %s is kept after %j", async (phase, spec) => {
   const controller = await start();
   await api.patch(statefulSets, "db", { spec: { replicas: 0 } });
   await controller.settle();
@@ -43,19 +43,19 @@ test.each([
   expect(await owners()).toEqual([]);
 });
 
-test("a claim gets the finalizers of its template", async () => {
+test("a PVC gets the finalizers of its template", async () => {
   await start();
   expect((await api.get(claims, "data-db-0")).metadata.finalizers).toContain(finalizers[0]!);
 });
 
-test("a surplus pod does not own its claim while the scale-down is blocked", async () => {
+test("a surplus pod does not own its PVC while the scale-down is blocked", async () => {
   const controller = await start();
   await api.patch(statefulSets, "db", { spec: { ordinals: { start: 1 } } });
   await controller.settle();
   expect([await api.names(pods), await owners()]).toEqual([["db-0", "db-1"], []]);
 });
 
-test("a pod waits for the deletion of its old claim without polling", async () => {
+test("a pod waits for the deletion of its old PVC without polling", async () => {
   const controller = await start();
   await api.client.delete(claims, { namespace: "default", name: "data-db-0" });
   await api.remove(pods, "db-0");

@@ -189,7 +189,7 @@ test("each namespace gets a service account and the root CA; they come back when
   });
 });
 
-test("a deleted namespace is emptied, waits for finalizers, and goes", async () => {
+test("a deleted namespace is emptied, waits for finalizers, and is removed", async () => {
   await using cluster = await startCluster({ controllers: true });
   playKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -224,7 +224,7 @@ test("a deleted namespace is emptied, waits for finalizers, and goes", async () 
   await expect(client.get(resources.namespaces, { name: "gone" })).rejects.toThrow("not found");
 });
 
-test("garbage collection: background, orphan, foreground, two owners, a missing owner, a circle", async () => {
+test("garbage collection handles background, orphan and foreground deletion, two owners, a missing owner and a cycle", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const configMaps = cluster.informers.informer(resources.configMaps);
@@ -410,7 +410,7 @@ test("the Service kube-dns comes back when it is deleted, unless another one has
   await cluster.until(found, services);
 });
 
-test("when the controllers have settled, what they make for every cluster is there", async () => {
+test("the default cluster objects exist once the controllers have settled", async () => {
   await using cluster = await startCluster({ controllers: true, controllerOptions: { volumeSnapshots: true } });
   await cluster.controllers!.settled();
   await cluster.client.get(resources.customResourceDefinitions, { name: "volumesnapshots.snapshot.storage.k8s.io" });

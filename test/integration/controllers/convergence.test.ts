@@ -11,7 +11,7 @@ import { addNode, modify, newDeployment, newNode, playKubelet, setPodStatus, sta
 const { deployments, endpointSlices, pods, services } = resourceReferences;
 
 for (const seed of [1, 2, 3]) {
-  test(`a deployment behind a service, through failures, roll-outs and scaling (seed ${seed})`, async () => {
+  test(`a Deployment behind a Service converges through failures, rollouts and scaling (seed ${seed})`, async () => {
     const random = mulberry32(seed);
     const pick = <T>(of: readonly T[]): T | undefined => of[Math.floor(random() * of.length)];
     await using cluster = await startCluster({ controllers: true, scheduler: true, watchDelayMs: 2 });

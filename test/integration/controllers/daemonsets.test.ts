@@ -17,7 +17,7 @@ const newDaemonSet = (name: string): DaemonSet => ({
   },
 });
 
-test("every node has its daemon pod: new nodes, cordoned nodes, and nodes without a taint again", async () => {
+test("a DaemonSet runs a pod on new nodes, cordoned nodes, and nodes whose taint was removed", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   playKubelet(cluster);
   const { client } = cluster;
@@ -63,7 +63,7 @@ test("every node has its daemon pod: new nodes, cordoned nodes, and nodes withou
   await cluster.until(() => [...cluster.pods.list()].length === 0 && !sets.get("default/log"), sets, cluster.pods);
 });
 
-test("a DaemonSet whose first revision has the name of another object takes another name", async () => {
+test("a DaemonSet picks another revision name after a name collision", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   await addNode(cluster, newNode("n1"));

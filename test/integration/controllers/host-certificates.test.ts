@@ -47,7 +47,7 @@ async function start(order: HostCertificateIssuer["order"], beforeSigning?: (hos
   });
 }
 
-test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get certificates of the cluster", async () => {
+test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get cluster-issued certificates", async () => {
   const validated = Promise.withResolvers<void>();
   const published = Promise.withResolvers<void>();
   await using cluster = await start(async (_acme, _account, [host], challenge) => {
@@ -77,7 +77,7 @@ test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get certi
   await cluster.signed("b.test", "acme");
 });
 
-test("a certificate that cannot be stored holds up no other", async () => {
+test("a certificate that cannot be stored does not block other certificates", async () => {
   await using cluster = await start(() => Promise.reject(new Error("ACME is off")));
   // The name of its Secret is too long.
   await cluster.client.create(resources.ingresses, ingress("a", `${"x".repeat(60)}.`.repeat(4) + "a.test"));

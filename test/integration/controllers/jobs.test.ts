@@ -27,7 +27,7 @@ function endPods(cluster: TestCluster, phaseOf: (index: string | undefined) => "
   });
 }
 
-test("a Job completes, and its pods stay", async () => {
+test("a Job completes, and its pods are kept", async () => {
   await using cluster = await startCluster({ controllers: true });
   endPods(cluster, () => "Succeeded");
   const all = cluster.informers.informer(jobs);

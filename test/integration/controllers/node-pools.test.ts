@@ -24,7 +24,7 @@ function createPool({ client }: TestCluster, name: string, spec: object): Promis
   return client.create(nodePools, pool as unknown as NodePool);
 }
 
-test("nodes come from the pool that works, survive a new leader, and go with their pool", async () => {
+test("nodes are created from the working pool, survive a leader change, and are deleted with their pool", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client, until } = cluster;
   playKubelet(cluster);
@@ -83,7 +83,7 @@ test("nodes come from the pool that works, survive a new leader, and go with the
   }
 });
 
-test("a halt and a kept machine are conditions, Events and problems, and their remedies work", async () => {
+test("a halted pool and a retained machine are reported as conditions, Events and problems, and the remedies work", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const { nodes, events, customResourceDefinitions } = resourceReferences;

@@ -22,7 +22,7 @@ const pod = (podName: string) => ({
   spec: { containers: [{ name: "c", image: "i", resources: { requests: { cpu: "250m" } } }] },
 });
 
-test("present objects are counted, and deletions make room", async () => {
+test("existing objects are counted, and deletions free quota", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   await client.create(pods, pod("before") as never);
@@ -39,7 +39,7 @@ test("present objects are counted, and deletions make room", async () => {
   await usedBecomes(cluster, { pods: "0", cpu: "0" });
 });
 
-test("a change of the limits, and counts by kind", async () => {
+test("a quota follows changed limits, and counts objects by kind", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const made = await client.create(resourceQuotas, quota({ pods: "2" }));

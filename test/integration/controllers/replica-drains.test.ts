@@ -75,7 +75,7 @@ test("replicas that fit on no other node do not block a drain", async () => {
   expect(await cluster.drain()).toBe(0);
 });
 
-test("the user's own budget decides instead", async () => {
+test("a user's own PodDisruptionBudget takes precedence", async () => {
   await using cluster = await start(3);
   await cluster.add("slow");
   const budgets = cluster.informers.informer(podDisruptionBudgets);

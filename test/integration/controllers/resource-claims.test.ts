@@ -131,7 +131,7 @@ test("pods are evicted from a tainted device when the toleration of their claim 
   expect(running().toSorted()).toEqual(["calm", "patient"]);
 });
 
-test("a DeviceTaintRule tells what it would do, evicts pods, and keeps new ones away until it is deleted", async () => {
+test("a DeviceTaintRule previews its effect, evicts pods, and keeps new ones away until it is deleted", async () => {
   await using cluster = await startWithDevices(1);
   playKubelet(cluster);
   const { client, pods } = cluster;

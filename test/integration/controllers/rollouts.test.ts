@@ -73,7 +73,7 @@ test("a canary grows step by step beside all old pods, and its revision then cou
   await cluster.hasPods({ [first]: 12 });
 });
 
-test("a canary with more errors than the old version is taken back, and can be tried again", async () => {
+test("a canary with more errors than the old version is rolled back, and can be retried", async () => {
   await using cluster = await start({ "kubun.dev/canary": "25%", "kubun.dev/observe-for": "1h" }, 2);
   const { web, until } = cluster;
   const before = [...cluster.pods.list()].map(({ metadata }) => metadata.uid);
@@ -93,7 +93,7 @@ test("a canary with more errors than the old version is taken back, and can be t
 });
 
 test.each(["RollingUpdate", "Recreate"] as const)(
-  "%s: a version that misses its deadline is taken back",
+  "%s: a version that misses its deadline is rolled back",
   async (type) => {
     const spec = { strategy: { type }, revisionHistoryLimit: 0 };
     await using cluster = await start({ "kubun.dev/auto-rollback": "true" }, 2, spec);
@@ -105,7 +105,7 @@ test.each(["RollingUpdate", "Recreate"] as const)(
   },
 );
 
-test("a misspelt annotation is refused", async () => {
+test("a misspelled annotation is refused", async () => {
   await using cluster = await startCluster();
   const create = cluster.client.create(
     deployments,

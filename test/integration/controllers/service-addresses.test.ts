@@ -14,7 +14,7 @@ const newService = (name: string, spec: Partial<ServiceSpec> = {}): Service => (
   spec: { ports: [{ port: 80 }], ...spec } as ServiceSpec,
 });
 
-test("each ClusterIP is an IPAddress, which goes with its Service and not before", async () => {
+test("each ClusterIP has an IPAddress, which is deleted with its Service and not before", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const created = await client.create(services, newService("web"));
@@ -30,7 +30,7 @@ test("each ClusterIP is an IPAddress, which goes with its Service and not before
   await client.delete(ipAddresses, { name });
 });
 
-test("a further ServiceCIDR gives addresses, and stays while one of them is in use", async () => {
+test("an additional ServiceCIDR allocates addresses, and cannot be deleted while any is in use", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const ranges = cluster.informers.informer(serviceCidrs);

@@ -323,7 +323,7 @@ test("an idle node writes its Lease twice a minute, and nothing else", async () 
   expect((await revisions()) - before).toBe(2 * 3);
 });
 
-test("when most nodes fall silent at once, none is given up", async () => {
+test("when most nodes become unresponsive together, none is declared lost", async () => {
   await using site = await TestSite.open(1, 5, 10);
   for (const node of site.nodes.slice(1)) node.suffer("dead");
   await site.run(60);

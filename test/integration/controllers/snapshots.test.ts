@@ -52,7 +52,7 @@ async function boundClaim(name: string, driver: string): Promise<ObjectName> {
 const snapshotOf = (metadata: ObjectName, source: VolumeSnapshot["spec"]["source"]) =>
   cluster.client.create(snapshots, { metadata, spec: { source } });
 
-test("a snapshot gets a content, holds its claim until it is taken, and stays until its data is deleted", async () => {
+test("a VolumeSnapshot is bound to a content, protects its PVC until it is taken, and remains until its data is deleted", async () => {
   const { client } = cluster;
   await client.create(classes, {
     metadata: { name: "disks", annotations: { "snapshot.storage.kubernetes.io/is-default-class": "true" } },
@@ -97,7 +97,7 @@ test("a snapshot gets a content, holds its claim until it is taken, and stays un
   await gone(snapshots, name);
 });
 
-test("a tenant gets neither the snapshot nor the volume of another one, and cannot delete them", async () => {
+test("a tenant can neither use nor delete another tenant's snapshot or volume", async () => {
   const { client } = cluster;
   await boundClaim("secret", "local.kubun.dev");
   const own = { namespace: "default", name: "backup" };

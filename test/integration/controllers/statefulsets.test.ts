@@ -29,7 +29,7 @@ function newStatefulSet(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
 const imageOf = (cluster: TestCluster, name: string) =>
   cluster.pods.get(`default/${name}`)?.spec?.containers[0]?.image?.slice(-1);
 
-test("pods are created in order, with their names and claims; rollout, undo and scaling", async () => {
+test("pods are created in order, with their names and PVCs; rollout, undo and scaling", async () => {
   await using cluster = await startCluster({ controllers: true });
   playKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -84,7 +84,7 @@ test("pods are created in order, with their names and claims; rollout, undo and 
   expect(claims.items.map((each) => each.metadata.name)).toEqual(["data-db-0", "data-db-1", "data-db-2"]);
 });
 
-test("claims are deleted as the retention policy says", async () => {
+test("PVCs are deleted as the retention policy says", async () => {
   await using cluster = await startCluster({ controllers: true });
   playKubelet(cluster, { anyPod: true });
   const { client } = cluster;

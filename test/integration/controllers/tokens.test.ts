@@ -21,7 +21,7 @@ async function secretBecomes<T>(
   return cluster.until(() => check(informer.get(`${namespace}/${name}`)), informer);
 }
 
-test("a Secret for a token gets one, and is deleted with its ServiceAccount", async () => {
+test("a token Secret is populated, and is deleted with its ServiceAccount", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const account = await client.create(serviceAccounts, { metadata: { name: "robot", namespace } });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { newPod, startCluster } from "./cluster.ts";
 
-test("an object gets one Warning, unless it asks for nothing special or another program serves it", async () => {
+test("an object that uses an unsupported feature gets one Warning, unless other software implements the feature", async () => {
   const controllerOptions = { disabledParts: new Set(["load-balancer"]) };
   await using cluster = await startCluster({ controllers: true, controllerOptions });
   const { client } = cluster;

@@ -152,7 +152,7 @@ describe("the binder", () => {
   });
 
   test.each([{}, { volumeName: "v" }, { volumeName: "gone" }])(
-    "a claim that was bound and has %j is lost",
+    "a PVC that was bound and has %j is lost",
     async (spec) => {
       await api.add(claims, claimOf("c", { metadata: { annotations: { [bindCompletedAnnotation]: "yes" } }, spec }));
       await addFree({ spec: reservedFor("other", "other") });
@@ -161,7 +161,7 @@ describe("the binder", () => {
     },
   );
 
-  test("prefers a matching volume to a new default class, and saves shared volumes for claims that need them", async () => {
+  test("prefers a matching volume to a new default class, and saves shared volumes for PVCs that need them", async () => {
     await api.add(claims, claimOf("c", { spec: { storageClassName: undefined } }));
     const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
     await addClass("fast", { metadata: { name: "fast", annotations } });
@@ -171,7 +171,7 @@ describe("the binder", () => {
     expect((await api.get(claims, "c")).spec!.volumeName).toBe("v");
   });
 
-  test("gives a new default class only to claims without a class, and asks its provisioner once", async () => {
+  test("gives a new default class only to PVCs without a class, and asks its provisioner once", async () => {
     const spec = { storageClassName: undefined };
     await api.add(claims, claimOf("c", { spec }));
     await api.add(claims, claimOf("empty"));
@@ -197,7 +197,7 @@ describe("the releaser", () => {
       (await api.client.list(volumes, {})).items.map(({ metadata, status }) => [metadata.name, status!.phase]),
     );
 
-  test("releases a volume only if its claim is gone or was recreated, or if it was provisioned in vain", async () => {
+  test("releases a volume only if its PVC is gone or was recreated, or if it was provisioned in vain", async () => {
     const { uid } = (await api.add(claims, claimOf("c", { spec: { volumeName: "own" } }))).metadata;
     const unbound = await api.add(claims, claimOf("unbound"));
     const deleted = { persistentVolumeReclaimPolicy: "Delete" };
@@ -231,7 +231,7 @@ describe("the releaser", () => {
     expect(await phases()).toEqual({ ...expected, own: "Released" });
   });
 
-  test("asks the API server before it releases a volume whose claim it has not seen", async () => {
+  test("asks the API server before it releases a volume whose PVC it has not seen", async () => {
     await api.add(volumes, volumeOf("v", { spec: reservedFor("c", "new") }));
     const releaser = new Stepper(api, volumeReleaser);
     releaser.intercept = (line) =>
@@ -243,7 +243,7 @@ describe("the releaser", () => {
 });
 
 describe("protection", () => {
-  test("keeps a deleted claim only while a scheduled pod uses it", async () => {
+  test("keeps a deleted PVC only while a scheduled pod uses it", async () => {
     await api.add(claims, claimOf("live"));
     const users = {
       running: {},
@@ -264,7 +264,7 @@ describe("protection", () => {
     expect(await api.names(claims)).toEqual(["live"]);
   });
 
-  test("keeps a claim for a pod that the informer has not seen", async () => {
+  test("keeps a PVC for a pod that the informer has not seen", async () => {
     await api.add(claims, claimOf("c", { metadata: terminating }));
     await api.add(pods, podOf("other", []));
     const controller = new Stepper(api, claimProtection);
@@ -282,7 +282,7 @@ describe("protection", () => {
     expect(await api.names(volumes)).toEqual(["bound (terminating)", "live"]);
   });
 
-  test("keeps a deleted VolumeAttributesClass while a claim or a volume names it", async () => {
+  test("keeps a deleted VolumeAttributesClass while a PVC or a volume names it", async () => {
     for (const name of ["current", "live", "target", "unused", "volume", "wanted"]) {
       const metadata = { name, ...(name !== "live" && terminating) };
       await api.add(volumeAttributesClasses, { metadata, driverName: "example.com", parameters: { iops: "1" } });
@@ -310,7 +310,7 @@ describe("an ephemeral volume", () => {
   const metadata = { labels: { app: "db" }, annotations: { note: "scratch" } };
   const spec = { volumes: [{ name: "tmp", ephemeral: { volumeClaimTemplate: { metadata, spec: claimOf("").spec } } }] };
 
-  test("gets a claim that its pod owns, unless the pod has ended", async () => {
+  test("gets a PVC that its pod owns, unless the pod has ended", async () => {
     const { uid } = (await api.add(pods, podOf("db", [], { spec }))).metadata;
     await api.add(pods, podOf("leaving", [], { spec, metadata: terminating }));
     await api.add(pods, podOf("done", [], { spec, status: { phase: "Succeeded" } }));
@@ -321,7 +321,7 @@ describe("an ephemeral volume", () => {
     expect((await api.get(claims, "db-tmp")).metadata).toMatchObject({ ...metadata, ownerReferences: [owner] });
   });
 
-  test.each([{}, ownedBy("Pod")])("never adopts an existing claim with the metadata %j", async (existing) => {
+  test.each([{}, ownedBy("Pod")])("never adopts an existing PVC with the metadata %j", async (existing) => {
     await api.add(pods, podOf("db", [], { spec }));
     const controller = new Stepper(api, ephemeralClaims);
     await controller.sync();
@@ -462,7 +462,7 @@ describe("a local volume", () => {
     expect(await controller.settle()).toContain(removal);
   });
 
-  test("is filled from a snapshot on its node, which does not hold up a volume of the same name", async () => {
+  test("is filled from a snapshot on its node, which does not block a volume of the same name", async () => {
     await add("v", "Delete", "Released");
     await add("copy", "Delete", "Bound", { metadata: copying("localSnapshots/v") });
     const { controller, kubelet } = start();
@@ -502,7 +502,7 @@ test("protection returns after an update has dropped the finalizer", async () =>
   expect(await new Stepper(api, volumeProtection).settle()).toEqual(["PATCH persistentvolumes/c"]);
 });
 
-test("a recreated pod gets its ephemeral claim once the old one is gone", async () => {
+test("a recreated pod gets its ephemeral PVC once the old one is gone", async () => {
   await api.add(claims, claimOf("db-0-scratch"));
   const ephemeral = { volumeClaimTemplate: { spec: claimOf("").spec } };
   await api.add(pods, podOf("db-0", [], { spec: { volumes: [{ name: "scratch", ephemeral }] } }));

@@ -146,7 +146,7 @@ describe("a volume move", () => {
       { force: true },
       () => api.patch(pods, "db", { metadata: ownedBy("DaemonSet") }),
     ],
-  ])("fails, and is kept, if %s", async (message, changes, prepare) => {
+  ])("fails, and is kept, with the error: %s", async (message, changes, prepare) => {
     await prepare();
     const { controller, step } = await start(undefined, changes);
     expect((await controller.settle()).filter((line) => !line.includes("volumemoves"))).toEqual([]);

@@ -25,7 +25,7 @@ function newVolume(name: string): PersistentVolume {
   };
 }
 
-test("a claim gets a volume, is protected while a pod uses it, and then releases the volume", async () => {
+test("a PVC gets a volume, is protected while a pod uses it, and then releases the volume", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
@@ -55,7 +55,7 @@ test("a claim gets a volume, is protected while a pod uses it, and then releases
   expect(claims.get("default/late")!.status!.phase).toBe("Pending");
 });
 
-test("a claim of the default class gets a directory on the node of its pod", async () => {
+test("a PVC of the default class gets a directory on the node of its pod", async () => {
   await using cluster = await startCluster({ controllers: true });
   playKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -75,7 +75,7 @@ test("a claim of the default class gets a directory on the node of its pod", asy
   await cluster.until(() => !volumes.get(volume.metadata.name!), volumes);
 });
 
-test("an ephemeral claim is created and deleted with its pod", async () => {
+test("an ephemeral PVC is created and deleted with its pod", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
@@ -87,7 +87,7 @@ test("an ephemeral claim is created and deleted with its pod", async () => {
   await cluster.until(() => !claims.get("default/user-scratch"), claims);
 });
 
-test("a claim of a volume whose file system has not grown yet has the former size", async () => {
+test("a PVC of a volume whose file system has not grown yet has the former size", async () => {
   await using cluster = await startCluster({ controllers: true });
   const claims = cluster.informers.informer(persistentVolumeClaims);
   const annotations = { "volume.alpha.kubernetes.io/pre-resize-capacity": "512Mi" };

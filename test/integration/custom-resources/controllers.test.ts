@@ -83,7 +83,7 @@ describe("Garbage collector", () => {
     await becomes(cluster.informers.informer(referenceOf(group)), "default/owner", isGone);
   });
 
-  test("deleting a definition deletes the dependents of its objects, and the kind can be created again", async () => {
+  test("deleting a CRD deletes the dependents of its objects, and the kind can be created again", async () => {
     const group = "gone.example.com";
     const copies = cluster.informers.informer(configMaps);
     const createOwned = async (name: string) => {
@@ -189,7 +189,7 @@ test("roles work for custom resources and their subresources", async () => {
 test.each([
   ["another version", true],
   ["no version", false],
-])("a definition that serves %s instead of the stored one is deleted with its objects", async (_name, served) => {
+])("a CRD that serves %s instead of the stored one is deleted with its objects", async (_name, served) => {
   const group = `unserved-${served}.example.com`;
   const name = `things.${group}`;
   await define(cluster, definition(group, [version("v1", anything)]));

@@ -142,22 +142,26 @@ test("a watch has all changes in its version and in order", async () => {
 
 describe("the webhook", () => {
   test.each<[why: string, convert: typeof split, expected: string]>([
-    ["says no", () => ({ result: { status: "Failed", message: "not today" } }), "failed: not today"],
-    ["loses one", () => ({ result: { status: "Success" }, convertedObjects: [] }), "returned 0 objects, expected 1"],
+    ["reports a failure", () => ({ result: { status: "Failed", message: "not today" } }), "failed: not today"],
+    [
+      "omits an object",
+      () => ({ result: { status: "Success" }, convertedObjects: [] }),
+      "returned 0 objects, expected 1",
+    ],
     [
       "does nothing",
       (objects) => ({ result: { status: "Success" }, convertedObjects: objects }),
       "returned invalid converted object at index 0: invalid groupVersion (expected GROUP/v2, received GROUP/v1)",
     ],
     [
-      "gives it another name",
+      "renames an object",
       (objects, apiVersion) => ({
         result: { status: "Success" },
         convertedObjects: objects.map((each) => ({ ...each, apiVersion, metadata: { ...each.metadata, name: "b" } })),
       }),
       "returned invalid converted object at index 0: must have the same name: a != b",
     ],
-  ])("%s", async (why, convert, expected) => {
+  ])("fails the request if it %s", async (why, convert, expected) => {
     const group = `${why.replaceAll(" ", "-")}.example.com`;
     await defineConverted(group, convert);
     await cluster.api.call("POST", things(group), thing(group, "a", first));

@@ -115,7 +115,7 @@ describe("CustomResourceDefinition Watch", () => {
 });
 
 describe("names", () => {
-  test("the first definition gets the names, the next one when they are free", async () => {
+  test("the first CRD is assigned the names, and the next CRD once they are free", async () => {
     const group = "names.example.com";
     const named = (plural: string, kind: string, shortNames: string[]) =>
       definition(group, [version("v1", anything)], { names: { plural, kind, shortNames } });

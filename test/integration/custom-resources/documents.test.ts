@@ -147,7 +147,7 @@ describe("CustomResourcePublishOpenAPI", () => {
     ]);
   });
 
-  test("as protobuf, for older clients", async () => {
+  test("publishes the schema as protobuf, for older clients", async () => {
     const accept = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
     const { code, text: bytes } = await cluster.api.call("GET", "/openapi/v2", undefined, { headers: { accept } });
     expect([code, bytes.includes("com.example.schema.v1.Thing")]).toEqual([200, true]);
@@ -202,7 +202,7 @@ test("the deletion of a StorageClass returns the object, as its document says", 
   );
 });
 
-test("an installed group comes before that of kubun, so kubectl takes its kind for a name that both have", async () => {
+test("an installed group is listed before kubun's group, so kubectl prefers it for an ambiguous name", async () => {
   await define(
     cluster,
     definition("velero.io", [version("v1", anything)], { names: { plural: "backups", kind: "Backup" } }),

@@ -42,7 +42,7 @@ const read = (url: string, accept = "application/json") =>
   cluster.transportAs(admin)(new Request(`https://api.test${url}`, { headers: { accept } }));
 const readText = async (url: string, accept?: string) => (await read(url, accept)).text();
 
-test("a custom resource has its digits in each version and form", async () => {
+test("a custom resource preserves 64-bit integers in every version and format", async () => {
   const spec = { value: largest, free: { list: [-largest - 1n] } };
   const text = `{"value":${largest},"free":{"list":[-9223372036854775808]},"preset":${odd}}`;
   expect((await create("read", spec)).text).toContain(text);
@@ -54,7 +54,7 @@ test("a custom resource has its digits in each version and form", async () => {
   await events.cancel();
 });
 
-test("a patch of the last digit is a change", async () => {
+test("a patch that changes only the last digit of a 64-bit integer takes effect", async () => {
   await create("patched", { value: largest });
   const merged = await cluster.api.call("PATCH", `${path}/patched`, { spec: { value: largest - 1n } }, mergePatch);
   expect(merged.body.metadata.generation).toBe(2);
@@ -65,7 +65,7 @@ test("a patch of the last digit is a change", async () => {
   expect([await check(largest), await check(largest - 1n)]).toEqual([422, 200]);
 });
 
-test("server-side apply tells neighbours apart", async () => {
+test("server-side apply distinguishes adjacent 64-bit integers", async () => {
   const apply = (manager: string, spec: string) => {
     const body = `apiVersion: ${group}/v1\nkind: Thing\nmetadata: { name: applied }\nspec: { ${spec} }`;
     const url = `${path}/applied?fieldManager=${manager}`;
@@ -83,12 +83,12 @@ test.each([
   ["even", odd + 1n, odd],
   ["chosen", odd, odd - 1n],
   ["ruled", odd, odd - 1n],
-])("the schema of the field %s sees the last digit", async (field, right, wrong) => {
+])("schema validation of the field %s uses full 64-bit precision", async (field, right, wrong) => {
   expect((await create(field, { [field]: wrong })).body.message).toContain(`is invalid`);
   expect((await create(field, { [field]: right })).code).toBe(201);
 });
 
-test("the patch of a webhook keeps its own digits and those of the object", async () => {
+test("a webhook patch preserves 64-bit integers in the patch and in the object", async () => {
   using hooks = await startWebhookServer();
   const configurations = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
   const rules = [{ operations: ["CREATE"], apiGroups: [group], apiVersions: ["v1"], resources: ["things"] }];
@@ -100,7 +100,7 @@ test("the patch of a webhook keeps its own digits and those of the object", asyn
   expect(text).toContain(`{"value":${largest},"preset":${odd},"ruled":${odd}}`);
 });
 
-test.each(["Deployment", "StatefulSet"])("a %s in protobuf hands the digits to its pods", async (kind) => {
+test.each(["Deployment", "StatefulSet"])("a protobuf %s passes exact 64-bit integers to its pods", async (kind) => {
   const name = kind.toLowerCase();
   const spec = {
     nodeName: "node",

@@ -42,7 +42,7 @@ test("a migration writes all objects in the new storage version, so that the old
   expect((await setVersions("v2")).status?.storedVersions).toEqual(["v2"]);
 });
 
-test("a migration waits for the definition of its resource, and fails for a resource that is not stored", async () => {
+test("a migration waits for the CRD of its resource, and fails for a resource that is not stored", async () => {
   await using cluster = await startCustomCluster();
   const early = migrate(cluster, "things");
   // The controller runs migrations sequentially, so it has seen the earlier one by the time this one fails.

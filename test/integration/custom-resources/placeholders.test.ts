@@ -45,12 +45,12 @@ const apply = (sent: CustomResourceDefinition, query = "") =>
     headers: { "content-type": "application/apply-patch+yaml" },
   });
 
-test("all definitions of other projects are placeholders", () => {
+test("all preinstalled third-party CRDs are placeholders", () => {
   expect([...gatewayDefinitions(), ...snapshotDefinitions()].filter((each) => !isPlaceholder(each))).toEqual([]);
 });
 
 test.each(Object.entries({ create, patch, apply }))(
-  "%s installs an older release, which stays",
+  "%s installs an older CRD release, which is not overwritten",
   async (way, install) => {
     const group = `${way}.example.com`;
     const { metadata } = await define(cluster, placeholder(group));
@@ -74,7 +74,7 @@ test("after a client-side apply, the cluster owns no field", async () => {
   expect((await apply(older(group, "experimental"))).code).toBe(200);
 });
 
-test("a placeholder outlasts a label, a dry run, and definitions that cannot replace it", async () => {
+test("a placeholder CRD survives a label change, a dry run, and CRDs that cannot replace it", async () => {
   const group = "lasting.example.com";
   await define(cluster, placeholder(group));
   const sent = older(group);
@@ -89,7 +89,7 @@ test("a placeholder outlasts a label, a dry run, and definitions that cannot rep
   expect((await stored(group)).metadata).toMatchObject({ ...placeholder(group, "2").metadata, labels: { team: "a" } });
 });
 
-test("the right to create definitions does not replace one", async () => {
+test("permission to create CRDs does not allow replacing a placeholder", async () => {
   const group = "rights.example.com";
   const rbac = "/apis/rbac.authorization.k8s.io/v1";
   const metadata = { name: "creator" };
@@ -112,7 +112,7 @@ test("Helm can neither find nor delete a placeholder", async () => {
   expect([await helm("GET"), await helm("DELETE")]).toEqual([200, 200]);
 });
 
-test("a placeholder that is refused does not hold up the others", async () => {
+test("a placeholder that is refused does not block the others", async () => {
   await keep(placeholder("unapproved.k8s.io"), placeholder("next.example.com"));
   expect((await stored("unapproved.k8s.io")).reason).toBe("NotFound");
   expect(isPlaceholder(await stored("next.example.com"))).toBe(true);

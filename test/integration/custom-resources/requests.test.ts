@@ -27,7 +27,7 @@ const warnings = (headers: Headers): string[] =>
     each!.replaceAll("\\", ""),
   );
 
-test("a finalizer without a domain is only worth a warning", async () => {
+test("a finalizer without a domain causes only a warning", async () => {
   const group = "finalizers.example.com";
   await define(cluster, definition(group, [version("v1", anything)]));
   const metadata = { name: "a", finalizers: ["finalizer.example.com"] };
@@ -151,7 +151,7 @@ describe("subresources", () => {
     );
   });
 
-  test("scale uses the paths in the definition", async () => {
+  test("scale uses the paths in the CRD", async () => {
     const path = `${things(group)}/a/scale`;
     const { body } = await cluster.api.call("GET", path);
     expect([body.kind, body.spec, body.status]).toEqual(["Scale", { replicas: 3 }, { replicas: 1, selector: "app=a" }]);
@@ -163,7 +163,7 @@ describe("subresources", () => {
   });
 });
 
-test("tables, metadata only, and formats that are not supported", async () => {
+test("tables and partial metadata are served, and unsupported formats are rejected", async () => {
   const group = "printed.example.com";
   const additionalPrinterColumns = [
     { name: "Ready", type: "string", jsonPath: '.status.conditions[?(@.type=="Ready")].status' },

@@ -98,7 +98,7 @@ test("a webhook gets objects in the version that it supports", async () => {
   });
 });
 
-test("definitions can be denied", async () => {
+test("a webhook can deny CRDs", async () => {
   const rule = { apiGroups: ["apiextensions.k8s.io"], apiVersions: ["*"], resources: ["customresourcedefinitions"] };
   await withHook("validating", "definitions", rule, denies, async () => {
     const wanted = definition("denied.example.com", [version("v1", specSchema({}))]);

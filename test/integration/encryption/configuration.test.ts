@@ -110,7 +110,7 @@ describe("the providers of upstream", () => {
   });
 });
 
-test("a change of the file takes effect without a restart, and a mistake changes nothing", async () => {
+test("a change of the file takes effect without a restart, and an invalid file changes nothing", async () => {
   using cluster = createTestCluster(["m1"]);
   const time = impatientWorld();
   const file = { text: head + rule("secrets", keys("aesgcm", ["k1", key]), "{ identity: {} }"), reloads: true };
@@ -137,7 +137,7 @@ test("a change of the file takes effect without a restart, and a mistake changes
   stop();
 });
 
-test("values are encrypted anew only when all servers have the new settings, so none is left behind", async () => {
+test("values are re-encrypted only when all servers have the new settings, so none is left behind", async () => {
   using cluster = createTestCluster(["m1", "m2"]);
   const k1 = keys("aesgcm", ["k1", key]);
   const k2 = keys("aesgcm", ["k2", other]);
@@ -268,7 +268,7 @@ const kmsRule = ({ path }: Plugin, timeout = "4s") =>
   );
 
 describe("a KMS plugin", () => {
-  test("is asked once for each start of a server, and its key can change", async () => {
+  test("is called once per server start, and its key can be rotated", async () => {
     using cluster = createTestCluster(["m1"]);
     const plugin = await startPlugin();
     const time = impatientWorld();
@@ -296,7 +296,7 @@ describe("a KMS plugin", () => {
     stop();
   });
 
-  test("that lies loses nothing: only what it can decrypt is written, and a wrong answer is not remembered", async () => {
+  test("that returns wrong data causes no data loss: only decryptable values are written, and bad responses are not cached", async () => {
     using cluster = createTestCluster();
     const plugin = await startPlugin();
     await using writer = await serve(await start(cluster, { text: kmsRule(plugin) }));
@@ -332,7 +332,7 @@ describe("a KMS plugin", () => {
     expect((await api.call("GET", "/livez")).code).toBe(200);
   });
 
-  test("that is killed or slow concerns only what needs it, and health checks say so", async () => {
+  test("that is killed or slow affects only the requests that need it, and fails the health checks", async () => {
     using cluster = createTestCluster();
     const plugin = await startPlugin();
     await using writer = await serve(await start(cluster, { text: kmsRule(plugin) }));

@@ -125,7 +125,7 @@ test.each([
   ["leader", "after"],
   ["follower", "before"],
   ["follower", "after"],
-] as const)("the %s ends %s each write", async (mortal, moment) => {
+] as const)("a key rotation completes if the %s crashes %s any write", async (mortal, moment) => {
   const writes = await rotate(mortal, Number.POSITIVE_INFINITY, moment);
   expect(writes).toBeGreaterThan(mortal === "leader" ? 7 : 2);
   for (let at = 1; at <= writes; at++) await rotate(mortal, at, moment);

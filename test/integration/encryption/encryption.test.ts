@@ -55,7 +55,7 @@ describe("the keys of the cluster", () => {
 const mergePatch = { headers: { "content-type": "application/merge-patch+json" } };
 
 describe("a value that cannot be decrypted", () => {
-  test("fails alone: every flipped bit is noticed, and other objects are served", async () => {
+  test("fails only its own reads: every flipped bit is detected, and other objects are served", async () => {
     using cluster = createTestCluster();
     await using api = await serve(await cluster.start("m1"));
     await api.call("POST", "/api/v1/namespaces", { metadata: { name: "other" } });
@@ -82,7 +82,7 @@ describe("a value that cannot be decrypted", () => {
     await eventually("the list is complete", async () => (await api.call("GET", secrets)).body.items?.length === 1);
   });
 
-  test("does not keep others from getting a new key, also if it cannot be read at all", async () => {
+  test("does not block the re-encryption of other values, even if it is unreadable", async () => {
     using cluster = createTestCluster(["m1"]);
     const encryption = await cluster.start("m1");
     await using api = await serve(encryption);
@@ -96,7 +96,7 @@ describe("a value that cannot be decrypted", () => {
     stop();
   });
 
-  test("can be deleted by those who have the right to do so; a readable object keeps its finalizers", async () => {
+  test("can be deleted by authorized users; a readable object keeps its finalizers", async () => {
     using cluster = createTestCluster();
     await using api = await serve(await cluster.start("m1"));
     const held = { ...secret("a"), metadata: { name: "a", finalizers: ["example.com/held"] } };
@@ -128,7 +128,7 @@ describe("a value that cannot be decrypted", () => {
   });
 });
 
-test("the history has the encrypted values, and shows plain ones", async () => {
+test("the history stores values encrypted, and returns them decrypted", async () => {
   using cluster = createTestCluster();
   const limits = { ageMsMax: 3_600_000, bytesMax: 1e9 };
   const path = join(testFolder(), "history.db");

@@ -173,7 +173,7 @@ describe("a new key", () => {
     stop();
   });
 
-  test("makes the old one superfluous: it is deleted everywhere after the time of the history", async () => {
+  test("retires the old key, which is deleted everywhere after the history retention period", async () => {
     using cluster = createTestCluster(["m1"]);
     let passedMs = 0;
     const timers = new Set<() => void>();

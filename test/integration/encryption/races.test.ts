@@ -98,7 +98,7 @@ test("a key that is imported during a scan is used for the values that the scan 
   stop();
 });
 
-test("a retired key that is imported stays on the disk, also if the file names it twice", async () => {
+test("a retired key that is imported stays on the disk, even if the file names it twice", async () => {
   using cluster = createTestCluster(["m1"]);
   const { server, encryption, names } = await beforeRetirement(cluster);
   const [old] = server.file.keys;

@@ -49,7 +49,7 @@ function deployment(replicas: number, spec: object = {}) {
   };
 }
 
-test("a Deployment runs on them, is scaled down, and survives the loss of some", async () => {
+test("a Deployment runs on hollow nodes, scales down, and survives the loss of some nodes", async () => {
   const { cluster, hollow } = await start();
   const tolerations = ["not-ready", "unreachable"].map((why) => ({
     key: `node.kubernetes.io/${why}`,
@@ -80,7 +80,7 @@ test("a Deployment runs on them, is scaled down, and survives the loss of some",
   expect(hollow.stats.errors).toBe(0);
 });
 
-test("pods take as long and end as they are told", async () => {
+test("hollow pods follow their configured timing and outcome", async () => {
   const lifeOf = (pod: Pod) => ({
     startMs: 20,
     runMs: 20,

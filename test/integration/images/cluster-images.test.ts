@@ -18,7 +18,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
 
-  test("a name is copied when it is needed, follows the last load, and ends where it was loaded", async () => {
+  test("a name is copied when it is needed, follows the last load, and is removed everywhere when it is removed at its source", async () => {
     const { result: id, warnings } = await node("s1").load("web:1", "one");
     expect([warnings, await node("w1").shared.stateOf("web:1")]).toEqual([[], "missing"]);
     expect(await node("w1").shared.pull("web:1", {})).toBe(id);
@@ -34,7 +34,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     expect(await node("w1").shared.stateOf("web:1")).toBe("other");
   });
 
-  test("a peer that lies or is gone leads to the next one, and the reasons are told", async () => {
+  test("a copy falls back to the next peer if a peer is down or sends wrong data, and reports the reasons", async () => {
     await node("s1").load("app:1", "good");
     await node("s2").shared.pull("app:1", {});
     lies.set("s1", (blob) => (blob.size > 5000 ? new Blob([new Uint8Array(blob.size)]) : blob));

@@ -14,7 +14,7 @@ function droppedPackets(): number {
   return Number(values![names!.indexOf("TCPRcvQDrop")]);
 }
 
-test.skipIf(cannotRun(noRoot))("braking a backend drops none of its packets", async () => {
+test.skipIf(cannotRun(noRoot))("backpressure on a backend drops none of its packets", async () => {
   const body = new Uint8Array(32 * 1024 * 1024);
   await using backend = Bun.serve({ hostname: address, port: 0, fetch: () => new Response(body) });
   await using front = await startTestProxy();

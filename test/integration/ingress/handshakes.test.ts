@@ -40,6 +40,6 @@ test.each(["TLSv1.2", "TLSv1.3"] as const)(
   },
 );
 
-test("a client that sends no name gets the certificate for all hosts", async () => {
+test("a client without SNI gets the default certificate", async () => {
   expect(await handshake({ ALPNProtocols: ["http/1.1"] })).toBe("unnamed, http/1.1");
 });

@@ -59,7 +59,7 @@ test("a client that cancels its requests at once loses its connection (CVE-2023-
   expect([running, await isServed()]).toEqual([0, true]);
 });
 
-test("the streams of a client are counted over all its connections, and a finished one makes room", async () => {
+test("the streams of a client are counted over all its connections, and a finished stream frees its slot", async () => {
   const waiting: (() => void)[] = [];
   const limited = listenHttp({
     at: { hostname: address, port: 0 },
@@ -95,7 +95,7 @@ test("a client that begins TLS on a plain port gets an error, and is not left wa
   expect(await text(socket)).toMatch(/^HTTP\/1.1 400 .*without TLS/s);
 });
 
-test("a client that sends one byte after another is not waited for", async () => {
+test("a client that trickles bytes times out", async () => {
   const [slow, silent, idle] = [0, 1, 2].map(() => connect(server.port, address));
   const dripping = setInterval(() => slow!.write("x"), 50);
   idle!.write("GET / HTTP/1.1\r\nhost: a\r\n\r\n");
@@ -104,7 +104,7 @@ test("a client that sends one byte after another is not waited for", async () =>
   expect(await isServed()).toBe(true);
 });
 
-test("headers without an end, and requests without a reader, use a limited amount of memory", async () => {
+test("endless headers and unread requests use bounded memory", async () => {
   const endless = connect(server.port, address);
   const greedy = connect(server.port, address);
   endless.write("GET / HTTP/1.1\r\nhost: a\r\n");

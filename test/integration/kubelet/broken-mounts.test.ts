@@ -28,7 +28,7 @@ async function startOnFuse() {
   };
 }
 
-test("a broken mount is a problem until its pod is deleted, and a new pod does not inherit it", async () => {
+test("a broken mount is reported as a problem until its pod is deleted, and a new pod does not inherit it", async () => {
   await using s = await startOnFuse();
   const { t, driver } = s;
   s.breakMounts();
@@ -66,7 +66,7 @@ test("a broken mount is replaced before a crashed container restarts", async () 
   expect(t.kubelet.problems()).toEqual([]);
 });
 
-test("a volume that hangs is a problem until it answers, and other volumes are not blamed", async () => {
+test("a volume that hangs is reported as a problem until it answers, and other volumes are not blamed", async () => {
   await using s = await startOnFuse();
   const { t, driver } = s;
   await t.createPod("other", { ...user, volumes: [{ name: "v", nfs: { server: "files", path: "/" } }] });

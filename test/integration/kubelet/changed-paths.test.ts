@@ -87,7 +87,7 @@ test("a new path waits for a known disk too, until the change is accepted", asyn
   await s.t.until("new", isReady);
 });
 
-test("files that were moved off the root disk need no confirmation, and then belong on the new disk", async () => {
+test("files moved off the root disk need no confirmation, and are then expected on the new disk", async () => {
   await using s = await start(root);
   s.t.host.put(`${path}/rows`, "1");
   s.disk.mount = usb;

@@ -107,7 +107,7 @@ describe("configuration", () => {
     );
   });
 
-  test("takes no key from a prototype, and cuts no value", async () => {
+  test("ignores inherited object keys, and truncates no value", async () => {
     await using t = await startKubelet();
     const data = { marked: Buffer.from("\ufeffa").toString("base64"), binary: btoa("a\0b") };
     await t.client.create(resourceReferences.secrets, { metadata: { name: "s", namespace: "default" }, data });
@@ -182,7 +182,7 @@ describe("volumes", () => {
     await t.eventually(() => t.host.volumes.size === 0);
   });
 
-  test("that cannot be set up get an event and are tried again", async () => {
+  test("that cannot be set up get an event and are retried", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { volumes: [{ name: "s", secret: { secretName: "late" } }] });
     await t.createPod("q", { volumes: [{ name: "n", fc: { wwids: ["x"] } }] });
@@ -245,7 +245,7 @@ test("a volume is set up only when a container uses it, which may be an ephemera
 });
 
 describe("the node", () => {
-  test("refuses a pod for which it has no room", async () => {
+  test("rejects a pod that exceeds its free capacity", async () => {
     await using t = await startKubelet();
     const big = (cpu: string) => [container("app", { resources: { requests: { cpu } } })];
     await t.createPod("fits", { containers: big("3") });
@@ -305,7 +305,7 @@ describe("the node", () => {
     await t.until("p", () => stopSandbox.mock.calls.length === 2);
   });
 
-  test("replaces a dead sandbox, and restart counts go on", async () => {
+  test("replaces a dead sandbox, and restart counts continue", async () => {
     await using t = await startKubelet();
     await t.createPod("p", {});
     await t.until("p", isReady);

@@ -230,7 +230,7 @@ describe("probes", () => {
 });
 
 describe("images", () => {
-  test("are pulled, with a back-off after failures", async () => {
+  test("are pulled, with a backoff after failures", async () => {
     let broken = true;
     await using t = await startKubelet({
       simulation: { registry: () => (broken ? { error: "manifest unknown" } : {}) },
@@ -292,7 +292,7 @@ describe("images", () => {
     expect(seen).toBe("ann:secret");
   });
 
-  test("that were pulled with a secret are not given to pods without it, also after a restart", async () => {
+  test("that were pulled with a secret are not given to pods without it, even after a restart", async () => {
     let isPublic = false;
     let pulls = 0;
     const registry = (_: string, auth: string | undefined) => {
@@ -390,7 +390,7 @@ describe("termination", () => {
     await t.until("p", (each) => each === undefined, { seconds: 10 });
   });
 
-  test("follows when activeDeadlineSeconds have passed", async () => {
+  test("starts when activeDeadlineSeconds has passed", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { activeDeadlineSeconds: 30, restartPolicy: "Never" });
     await t.until("p", isReady);

@@ -13,7 +13,7 @@ import { textOf } from "../../support/problems.ts";
 const { csiDrivers, csiNodes, nodes, persistentVolumeClaims, persistentVolumes, pods, secrets, volumeAttachments } =
   resourceReferences;
 
-test("the folders that the manifests of drivers mount exist before the first volume", async () => {
+test("the directories that the manifests of drivers mount exist before the first volume", async () => {
   await using t = await startKubelet({ driverDirectory: "/drivers" });
   expect([...t.host.directories]).toEqual(
     expect.arrayContaining(["pods", "plugins", "plugins_registry"].map((name) => `/drivers/${name}`)),
@@ -128,7 +128,7 @@ test("a pod fails if the node can attach no further volume, and its driver repor
   await s.pass(async () => (await s.inUse()).length === 0);
 });
 
-test("a pod stays until its driver has unmounted, also over a restart of the kubelet", async () => {
+test("a pod is not removed until its driver has unmounted, even across a restart of the kubelet", async () => {
   await using s = await start();
   const { t, client, driver } = s;
   await s.bind();
@@ -171,7 +171,7 @@ test.each([
   expect(s.driver.order.filter((each) => each !== "stage")).toEqual([...undone]);
 });
 
-test("an unstage that fails holds up no pod, is a problem, and is tried again also after a restart", async () => {
+test("an unstage that fails blocks no pod, is reported as a problem, and is retried even after a restart", async () => {
   await using s = await start();
   const { t, driver } = s;
   driver.onCall.unstage = () => Promise.reject(new RpcError("Internal", "the device is busy"));
@@ -191,7 +191,7 @@ test("an unstage that fails holds up no pod, is a problem, and is tried again al
   await s.pass(() => driver.staged.size === 0 && t.kubelet.problems().length === 0);
 });
 
-test("an inline volume gets tokens and its Secret, and is published again and again", async () => {
+test("an inline volume gets tokens and its Secret, and is republished periodically", async () => {
   const tokenRequests = [{ audience: "vault" }];
   await using s = await start({ volumeLifecycleModes: ["Ephemeral"], tokenRequests, requiresRepublish: true });
   const { t, client, driver } = s;
@@ -221,7 +221,7 @@ test.each([driverName, "local.kubun.dev"])("a pod cannot name a volume of %s inl
   expect(s.driver.order).toEqual([]);
 });
 
-test("a claim that only names a volume does not get it", async () => {
+test("a PVC that only names a volume does not get it", async () => {
   await using s = await start();
   await s.bind({ csi, claimRef: { namespace: "other", name: "data", uid: "of-another-tenant" } });
   await s.t.createPod("thief", user);
@@ -235,7 +235,7 @@ test.each([
   { policy: "File", fsType: "", isChanged: true },
   { policy: "None", fsType: "ext4", isChanged: false },
   { policy: "File", fsType: "ext4", isChanged: false, mountGroup: "2000" },
-])("fsGroup with %j", async ({ policy, fsType, isChanged, mountGroup }) => {
+])("fsGroup is applied according to the driver's settings: %j", async ({ policy, fsType, isChanged, mountGroup }) => {
   await using s = await start({ attachRequired: false, fsGroupPolicy: policy });
   if (mountGroup) s.driver.capabilities = [nodeCapabilities.mountGroup];
   const groups: number[] = [];
@@ -303,7 +303,7 @@ test("a local volume of another node is not mounted", async () => {
   expect(await s.t.events("user")).toEqual([expect.stringMatching(/^FailedMount.*node affinity/)]);
 });
 
-test("a mounted volume grows when its claim says so, and a refusal is written into the claim", async () => {
+test("a mounted volume is expanded when its PVC requests it, and a rejection is recorded in the PVC", async () => {
   await using s = await start();
   const { t, client, driver } = s;
   await s.bind();
@@ -354,7 +354,7 @@ test("a volume grows for an older resizer, which only sets a condition", async (
   expect(await claim()).toEqual({ phase: "Bound", capacity });
 });
 
-test("an expansion that keeps failing is given up when the claim asks for less", async () => {
+test("an expansion that keeps failing is given up when the PVC asks for less", async () => {
   await using s = await start();
   const { t, client, driver } = s;
   await s.bind();
@@ -382,7 +382,7 @@ test("an expansion that keeps failing is given up when the claim asks for less",
   await s.pass(async () => (await state()) === "NodeResizeInfeasible");
 });
 
-test("a ReadWriteOncePod volume is mounted for one pod at a time, also over a restart of the kubelet", async () => {
+test("a ReadWriteOncePod volume is mounted for one pod at a time, even across a restart of the kubelet", async () => {
   await using s = await start();
   const { t } = s;
   await s.bind({ csi, accessModes: ["ReadWriteOncePod"] });
@@ -404,7 +404,7 @@ test("a block volume cannot be mounted", async () => {
   await s.pass(() => s.hasEvent("user", "has volumeMode Block, but is specified in volumeMounts"));
 });
 
-test("an NFS volume is mounted with its options, and a server that hangs holds up only its own pods", async () => {
+test("an NFS volume is mounted with its options, and a server that hangs blocks only its own pods", async () => {
   await using s = await start();
   const { t } = s;
   const { mountNfs } = t.host.storage;
@@ -461,7 +461,7 @@ test("a local directory is refused until its host mount has the restrictions in 
   expect(mounts).toContainEqual(expect.objectContaining({ hostPath: "/data", readOnly: true }));
 });
 
-test("a deleted claim that has lost its protection is not mounted", async () => {
+test("a deleted PVC that has lost its protection is not mounted", async () => {
   await using s = await start();
   const { t, client } = s;
   await s.bind({ nfs: { server: "files", path: "/export" } });

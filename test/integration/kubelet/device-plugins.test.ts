@@ -132,7 +132,7 @@ test("a pod gets the device that the plugin prefers, and the node and the pod sh
   expect(t.kubelet.problems()).toEqual([]);
 });
 
-test("a damaged record of devices is a problem until its pod is deleted", async () => {
+test("a damaged record of devices is reported as a problem until its pod is deleted", async () => {
   await using t = await startWithPlugin();
   await t.startPlugin();
   const { metadata } = await t.podWith("user", 1);
@@ -146,7 +146,7 @@ test("a damaged record of devices is a problem until its pod is deleted", async 
   expect(t.kubelet.problems()).toEqual([]);
 });
 
-test("no device is given twice, also not after a restart, and a pod waits until one is free", async () => {
+test("no device is allocated twice, even after a restart, and a pod waits until one is free", async () => {
   await using t = await startWithPlugin();
   await t.startPlugin();
   await t.podWith("first", 1);
@@ -179,7 +179,7 @@ test("a pod on a reinstalled node waits for the plugin of its device", async () 
   expect(healthIn(await t.untilPhase("user", "Running"))).toBe("b Healthy");
 });
 
-test("a refusal of the plugin is an Event, and the pod starts when it is over", async () => {
+test("a plugin's rejection causes an Event, and the pod starts once the plugin accepts", async () => {
   await using t = await startWithPlugin();
   await t.startPlugin();
   t.refuse("the stick is asleep");
@@ -189,7 +189,7 @@ test("a refusal of the plugin is an Event, and the pod starts when it is over", 
   await t.untilPhase("user", "Running");
 });
 
-test("a plugin cannot offer a resource of Kubernetes, nor speak another version", async () => {
+test("a plugin cannot register a built-in resource name or an unsupported API version", async () => {
   await using t = await startWithPlugin();
   expect(() => t.register({ resourceName: "memory" })).toThrow('the ResourceName "memory" is invalid');
   expect(() => t.register({ version: "v1alpha" })).toThrow("only the version v1beta1");

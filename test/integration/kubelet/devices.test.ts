@@ -166,7 +166,7 @@ test.each(["timeout", "skip"])(
   },
 );
 
-test("the ResourceSlices of a driver that stays away are deleted", async () => {
+test("the ResourceSlices of a driver that does not return are deleted", async () => {
   await using t = await startWithDriver();
   t.register("1");
   const slice = (name: string, of: string) =>
@@ -198,7 +198,7 @@ test("the ResourceSlices of a driver that stays away are deleted", async () => {
   await becomes([]);
 });
 
-test("sockets without an answer are tried with growing delays, and delay no other driver", async () => {
+test("unresponsive sockets are retried with backoff, and delay no other driver", async () => {
   await using t = await startWithDriver();
   for (const name of ["silent-1", "silent-2"]) t.host.putSocket(`/var/lib/kubelet/plugins_registry/${name}`, "1");
   for (let second = 0; second < 120; second++) await t.world.advance(1000);

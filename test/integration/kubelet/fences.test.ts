@@ -61,7 +61,7 @@ test("a new container waits for its fence, and does not fail for the lack of it"
   expect(status?.containerStatuses).toMatchObject([{ restartCount: 0 }]);
 });
 
-test("a pod that was deleted during the silence is not started again", async () => {
+test("a pod that was deleted while the node was disconnected is not started again", async () => {
   await using t = await startKubelet();
   await t.createPod("db", {}, { annotations });
   await t.untilPhase("db", "Running");

@@ -3,7 +3,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 import { textOf } from "../../support/problems.ts";
 
-test("a status that the API refuses is a problem of the node, until the policy is gone", async () => {
+test("a status that the API refuses is reported as a problem of the node, until the policy is gone", async () => {
   await using t = await startKubelet();
   const { validatingAdmissionPolicies: policies, validatingAdmissionPolicyBindings: bindings } = resourceReferences;
   const metadata = { name: "frozen" };
@@ -94,7 +94,7 @@ describe("a pod", () => {
     );
   });
 
-  test("restarts with growing delays, and reports CrashLoopBackOff", async () => {
+  test("restarts with increasing backoff, and reports CrashLoopBackOff", async () => {
     await using t = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 1000, exitCode: 1 }) } });
     await t.createPod("crash", {});
     const starts: number[] = [];

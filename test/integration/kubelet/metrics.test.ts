@@ -32,7 +32,7 @@ async function scrape(path: string): Promise<Scrape> {
   return parseMetrics(await answer.text());
 }
 
-test("/metrics/resource is what metrics-server reads", async () => {
+test("/metrics/resource serves the series that metrics-server reads", async () => {
   const found = await scrape("/metrics/resource");
   const pod = { namespace: "default", pod: "web" };
   const container = { ...pod, container: "app" };
@@ -74,7 +74,7 @@ test("/metrics/cadvisor has the series of the usual dashboards, with the labels 
   }
 });
 
-test("/metrics has the kubelet's own numbers", async () => {
+test("/metrics serves the kubelet's own metrics", async () => {
   const found = await scrape("/metrics");
   expect(found.get("kubelet_node_name")?.[0]?.labels).toEqual({ node: "node-1" });
   expect(found.get("kubelet_running_pods")?.[0]?.value).toBe(1);
@@ -88,7 +88,7 @@ test("/metrics has the kubelet's own numbers", async () => {
   expect(created?.value).toBe(1);
 });
 
-test("/metrics counts each end of a container once, and a new kubelet begins at zero", async () => {
+test("/metrics counts each container termination once, and a new kubelet begins at zero", async () => {
   const script = () => ({ exitAfterMs: 1000, exitCode: 139 });
   await using own = await startKubelet({ simulation: { script } });
   const counts = async ({ api }: Pick<Kubelet, "api">) => {
@@ -136,7 +136,7 @@ interface Summary {
   readonly pods: readonly { readonly containers: readonly { readonly cpu: { readonly usageNanoCores: number } }[] }[];
 }
 
-test("scrapes that come close together cost one reading", async () => {
+test("scrapes that come close together share one measurement", async () => {
   let readings = 0;
   const { usage } = t.host;
   t.host.usage = () => {
@@ -152,7 +152,7 @@ test("scrapes that come close together cost one reading", async () => {
   expect(readings).toBe(2);
 });
 
-test("/runningpods/ and /configz", async () => {
+test("/runningpods/ and /configz are served", async () => {
   const running = (await (await get("/runningpods/")).json()) as { items: readonly { metadata: { name: string } }[] };
   expect(running.items.map(({ metadata }) => metadata.name)).toEqual(["web"]);
   const { kubeletconfig } = (await (await get("/configz")).json()) as { kubeletconfig: object };

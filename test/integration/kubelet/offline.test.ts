@@ -102,7 +102,7 @@ test("a stale cache starts no pod that was deleted, or has finished unseen by th
 test.each([
   [{}, ["pinned"]],
   [{ "kubun.dev/keep-pods": "true" }, ["movable", "pinned"]],
-])("a node with the labels %j starts of a StatefulSet %j", async (labels, expected) => {
+])("an offline node with the labels %j starts the StatefulSet pods %j", async (labels, expected) => {
   await using node = await startNode();
   await node.t.client.patch(nodes, { name: nodeName }, { metadata: { labels } }, { type: "merge" });
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "StatefulSet", name: "db", uid: "1", controller: true }];
@@ -128,7 +128,7 @@ test("an idle node writes nothing, and a Secret and a token leave the disk with 
   expect(found()).toEqual([false, false]);
 });
 
-test("a full disk holds up no deletion, and is a problem until there is room", async () => {
+test("a full disk blocks no deletion, and is reported as a problem until space is freed", async () => {
   await using node = await startNode();
   await node.run("web", {});
   await node.run("deleted", {});

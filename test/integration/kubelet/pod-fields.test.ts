@@ -116,7 +116,7 @@ describe("the node", () => {
   });
 });
 
-test("a pod without probes is ready whenever it is Running, also while its image is replaced", async () => {
+test("a pod without probes is ready whenever it is Running, even while its image is replaced", async () => {
   await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0, startDelayMs: 300 }) } });
   const written: Pod[] = [];
   const read = async (request: Pick<Request, "json">) => void written.push((await request.json()) as Pod);

@@ -4,7 +4,7 @@ import { startKubelet } from "./harness.ts";
 
 const logs = "/var/log/pods";
 
-test("links name pod, namespace and container; they and the logs stay for a minute after the pod", async () => {
+test("log symlinks name the pod, namespace and container, and are kept with the logs for a minute after the pod is deleted", async () => {
   await using t = await startKubelet({ logDirectory: logs });
   const { metadata } = await t.createPod("web", {});
   await t.untilPhase("web", "Running");
@@ -34,7 +34,7 @@ test("links name pod, namespace and container; they and the logs stay for a minu
   expect(t.host.files.has(logOfOther)).toBe(true);
 });
 
-test("a container that crashes again and again leaves the logs of its last two runs", async () => {
+test("a container that crashes repeatedly leaves the logs of its last two runs", async () => {
   await using t = await startKubelet({
     logDirectory: logs,
     simulation: { script: () => ({ exitCode: 1, exitAfterMs: 0 }) },

@@ -72,7 +72,7 @@ describe("a resize", () => {
     expect(await limitsOf(t, "p")).toEqual(["20000/32", "20000/32"]);
   });
 
-  test("waits for room, also across a restart of the kubelet", async () => {
+  test("waits for free capacity, even across a restart of the kubelet", async () => {
     await using t = await startKubelet();
     await t.createPod("big", app(size("2", "64Mi")));
     await t.createPod("p", app(size("500m", "64Mi")));

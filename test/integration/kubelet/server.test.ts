@@ -95,7 +95,7 @@ const channel = ({ messages }: Client, number: number): string =>
     .join("");
 
 describe("logs", () => {
-  test("of a container, limited by the query", async () => {
+  test("are returned for a container, limited by the query parameters", async () => {
     const path = "/containerLogs/default/web/app";
     expect(await text(path)).toBe("one\ntwo\nthree\n");
     expect(await text(`${path}?tailLines=1`)).toBe("three\n");
@@ -105,7 +105,7 @@ describe("logs", () => {
     expect(await text(`${path}?sinceTime=2030-01-01T00:00:00Z`)).toBe("");
   });
 
-  test("follow until the client goes", async () => {
+  test("are followed until the client disconnects", async () => {
     const { id } = (await t.runtime.listContainers())[0]!;
     const aborter = new AbortController();
     const response = await get("/containerLogs/default/web/app?follow=true&tailLines=1", aborter.signal);

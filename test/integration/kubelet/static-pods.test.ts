@@ -52,7 +52,7 @@ describe("a static pod", () => {
     [manifest("app", { containerz: [] }), 'unknown field "spec.containerz"'],
     [manifest("APP"), "spec.containers[0].name: Invalid value"],
     [manifest("app", { imagePullSecrets: [{ name: "s" }] }), "cannot have the Secret s"],
-  ])("goes on when its file becomes %j", async (text, message) => {
+  ])("keeps running when its file becomes %j", async (text, message) => {
     await using t = await startKubelet({ manifestDirectory });
     t.host.put(file, manifest("app"));
     await t.until(mirror, isReady);

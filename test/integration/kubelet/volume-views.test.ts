@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { startKubelet } from "./harness.ts";
 
-test("a pod runs without its views, which are a problem until a later try succeeds", async () => {
+test("a pod runs even if its volumes cannot be exposed at upstream's paths, which is reported until a retry succeeds", async () => {
   await using t = await startKubelet({ driverDirectory: "/drivers" });
   const { bind } = t.host.storage;
   t.host.storage.bind = () => Promise.reject(new Error("no space left on device"));

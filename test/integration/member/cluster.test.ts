@@ -70,7 +70,7 @@ test("every member accepts writes; a killed leader is replaced, and catches up a
   expect(new Set(states.map((state) => JSON.stringify(state))).size).toBe(1);
 });
 
-test("all members know which one does not answer", async () => {
+test("all members detect which member is unresponsive", async () => {
   await using cluster = await MemberCluster.start({ count: 3 });
   const leader = await cluster.leader();
   const [victim, other] = cluster.members.filter((member) => member !== leader);

@@ -180,7 +180,7 @@ describe("the network policies of a node", () => {
     expect(table.isolated).toEqual(new Set([address]));
   });
 
-  test("go on with the last known state while the API is away", async () => {
+  test("keep the last known state while the API is unavailable", async () => {
     await deny();
     const pod = await createPod("a", address);
     expect(await policies.admit(pod, [address])).toBeUndefined();
@@ -188,7 +188,7 @@ describe("the network policies of a node", () => {
     expect(await policies.admit(pod, [address])).toBeUndefined();
   });
 
-  test("put back rules that another program has removed", async () => {
+  test("restore rules that other software has removed", async () => {
     await deny();
     await createPod("a", address);
     await becomes(() => table.isolated?.has(address) === true);

@@ -11,7 +11,7 @@ const asking = (name: string, cpu: string, priorityClassName?: string): Pod =>
     ...(priorityClassName ? { priorityClassName } : {}),
   });
 
-test("important pods do not wait for less important ones", async () => {
+test("high-priority pods do not wait for lower-priority pods", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client, pods } = cluster;
   playKubelet(cluster);

@@ -41,7 +41,7 @@ const whyNot = (cluster: TestCluster, name: string, text: string) =>
 const getClaim = ({ client }: TestCluster, name: string) =>
   client.get(resources.resourceClaims, { name, namespace: "default" });
 
-test("a pod goes where its claim can be allocated, and the allocation is written before the binding", async () => {
+test("a pod is scheduled where its claim can be allocated, and the allocation is written before the binding", async () => {
   await using cluster = await startWithDevices({ n1: 1, n2: 2 });
   const { client } = cluster;
   await client.create(resources.resourceClaims, newClaim("two", 2));

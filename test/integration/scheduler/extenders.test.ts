@@ -15,7 +15,7 @@ const configuration = (extender: object) =>
     extenders: [{ urlPrefix: "http://extender.test/v1", weight: 5, nodeCacheCapable: true, ...extender }],
   });
 
-test("extenders get the names of nodes, and their answers count", async () => {
+test("extenders receive node names, and their responses are honored", async () => {
   const asked: string[] = [];
   await using cluster = await startCluster({
     scheduler: {
@@ -100,7 +100,7 @@ test("extenders choose among preemptions", async () => {
   ]);
 });
 
-test("extenders bind pods, and a failed binding is tried again", async () => {
+test("extenders bind pods, and a failed binding is retried", async () => {
   let calls = 0;
   await using cluster = await startCluster({
     scheduler: {

@@ -15,7 +15,7 @@ const message = ({ pods }: TestCluster, name: string) =>
   findCondition(pods.get(`default/${name}`)?.status?.conditions, "PodScheduled")?.message ?? "";
 const placed = ({ pods }: TestCluster) => [...pods.list()].filter((pod) => pod.spec?.nodeName).length;
 
-test("a gang waits for its group, its members, and for room for all that are needed", async () => {
+test("a gang waits for its group, its members, and capacity for its minimum size", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
@@ -59,7 +59,7 @@ test("a bound pod has no condition from an earlier refusal", async () => {
   expect(new Set(states)).toEqual(new Set(["True"]));
 });
 
-test("a group with the basic policy schedules its pods alone; one without a policy is invalid", async () => {
+test("a group with the basic policy schedules its pods individually; a group without a policy is invalid", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   await addNode(cluster, newNode("n1"));
@@ -72,7 +72,7 @@ test("a group with the basic policy schedules its pods alone; one without a poli
   await cluster.until(() => placed(cluster) === 1);
 });
 
-test("a gang preempts only if that makes room for all that it needs", async () => {
+test("a gang preempts only if that frees capacity for all required pods", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   await client.create(resources.priorityClasses, { metadata: { name: "high" }, value: 10 });

@@ -45,7 +45,7 @@ test("a bound pod has its condition and an Event", async () => {
   });
 });
 
-test("a refused pod has the reason in its status, and is bound when there is room", async () => {
+test("an unschedulable pod has the reason in its status, and is bound when capacity is freed", async () => {
   await using cluster = await startCluster({ scheduler: true });
   await addNode(cluster, newNode("n1"));
   await addNode(cluster, newNode("n2", { taints: [{ key: "dedicated", value: "db", effect: "NoSchedule" }] }));
@@ -114,7 +114,7 @@ test("a new label, a freed port and an uncordoned node wake the pods that waited
   expect(await bound(cluster, "cordoned")).toBe("n1");
 });
 
-test("an important pod preempts the least important one, which gets a condition and an Event", async () => {
+test("a high-priority pod preempts the lowest-priority pod, which gets a condition and an Event", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   playKubelet(cluster);
@@ -202,7 +202,7 @@ test("from creation to binding takes a few milliseconds on an idle cluster", asy
   expect(times.length).toBe(30);
 });
 
-test("a pod that waits for room gets a new node as soon as this has lost its taint", async () => {
+test("a pending pod is bound to a new node as soon as the node's taint is removed", async () => {
   await using cluster = await startCluster({ scheduler: true });
   await addNode(cluster, newNode("full"));
   await cluster.client.create(resources.pods, asking("first", "3"));

@@ -22,7 +22,7 @@ async function complete({ client }: TestCluster, name: string, volumeName: strin
   await client.patch(resources.persistentVolumeClaims, { name, namespace: "default" }, patch, { type: "merge" });
 }
 
-test("a claim gets a local volume, and the pod its node", async () => {
+test("a PVC is bound to a local volume, and its pod to the volume's node", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client, informers } = cluster;
   for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
