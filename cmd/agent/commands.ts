@@ -200,7 +200,7 @@ const otherCommands: readonly CommandEntry[] = [
         name: "maintenance",
         load: async () => (await import("#cli/commands/other/chaos/maintenance.ts")).chaosMaintenanceCommand,
       },
-      { name: "parts", load: async () => (await import("#cli/commands/other/chaos/parts.ts")).chaosPartsCommand },
+      { name: "components", load: async () => (await import("#cli/commands/other/chaos/parts.ts")).chaosPartsCommand },
       { name: "check", load: async () => (await import("#cli/commands/other/chaos/check.ts")).chaosCheckCommand },
     ]),
   { name: "completion", load: async () => (await import("#cli/commands/other/completion.ts")).completionCommand },

@@ -89,7 +89,7 @@ const imageOn = (reports: readonly object[], { loadedAt = old, sizeBytes = 1000 
     status: { conditions: [condition("Ready", "True")], nodeInfo: { architecture: "amd64" } },
   })),
 });
-const holding = { held: ["0123456789ab"] };
+const holding = { stored: ["0123456789ab"] };
 const localVolume = {
   metadata: { name: "pvc-1", annotations: { "local.kubun.dev/first-used-at": old } },
   spec: {
@@ -123,8 +123,12 @@ const disks = (directories: object[], more: object = {}) => ({
 });
 const volumeMove = (phase: string) => ({
   metadata: { name: "pvc-1" },
-  spec: { volumeName: "pvc-1", from: "n1" },
-  status: { phase, to: "n2", volumes: [{ name: "pvc-1", sourceDirectory: "pvc-1", targetDirectory: "pvc-1.2" }] },
+  spec: { volumeName: "pvc-1", sourceNodeName: "n1" },
+  status: {
+    phase,
+    targetNodeName: "n2",
+    volumes: [{ name: "pvc-1", sourceDirectory: "pvc-1", targetDirectory: "pvc-1.2" }],
+  },
 });
 
 const target = { location: "nodes", secretName: "password" };
@@ -273,7 +277,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   ClaimLost: { persistentVolumeClaims: [claim("Lost", { volumeName: "v" })] },
   BackupFailed: backupsOf(backup({ phase: "Failed", errors: ["full"] }), backup(verified, {}, 900)),
   BackupIncomplete: backupsOf(backup({ phase: "PartiallyFailed", errors: ["a node is down"], ...verified })),
-  BackupRepositorySubstituted: backupsOf(backup({ phase: "Failed", substitution: "another key" })),
+  BackupRepositorySubstituted: backupsOf(backup({ phase: "Failed", keyMismatchError: "another key" })),
   BackupOverdue: schedule({ overdueTime: ago(1) }),
   BackupNotVerified: backupsOf(backup({})),
   BackupVerificationFailed: backupsOf(
@@ -290,7 +294,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     restores: [
       {
         metadata: { name: "r" },
-        spec: { backupName: "b", when: "Missing" },
+        spec: { backupName: "b", policy: "Missing" },
         status: { phase: "Succeeded", warnings: ["an image"] },
       },
     ],

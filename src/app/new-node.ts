@@ -8,7 +8,7 @@ import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { formats, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
 import { renameDurablySync, replaceFileSync, systemRandom } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import type { JoinAnswer, JoinRequest } from "#store/cluster/index.ts";
+import type { JoinResponse, JoinRequest } from "#store/cluster/index.ts";
 import { randomIdentity } from "#store/member/index.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { freeName } from "./config/data-directory/free-name.ts";
@@ -55,7 +55,7 @@ export interface Joining {
 
 export async function joinAsNewNode(
   joining: Joining,
-): Promise<{ readonly file: NodeFile; readonly answer: JoinAnswer }> {
+): Promise<{ readonly file: NodeFile; readonly answer: JoinResponse }> {
   const { config, paths } = joining;
   const answer = await askToJoin(joining);
   const { role, clusterId, memberId, settings, files } = answer;
@@ -93,7 +93,7 @@ export async function joinAsNewNode(
  */
 export async function locateServers(
   { world: { clock }, config, paths }: Joining,
-  listed: JoinAnswer["servers"],
+  listed: JoinResponse["servers"],
 ): Promise<Pick<NodeFileCluster, "servers" | "entry">> {
   const { peer } = config.join!;
   const isPeer = ({ address, port }: typeof peer): boolean => address === peer.address && port === peer.port;
@@ -118,7 +118,7 @@ function thisMachine(): Pick<NodeFileCluster, "machineId"> {
  * Rejects a server that advertises one of this machine's addresses. With Vagrant and VirtualBox, every machine's first
  * interface has the same address.
  */
-function checkServerAddresses(config: NodeConfig, { servers, observedAddress }: JoinAnswer): void {
+function checkServerAddresses(config: NodeConfig, { servers, observedAddress }: JoinResponse): void {
   const own = addressesOfMachine();
   const { address: peer } = config.join!.peer;
   // Several nodes can run on one machine.
@@ -149,7 +149,7 @@ function checkRanges(config: NodeConfig): void {
   );
 }
 
-async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joining): Promise<JoinAnswer> {
+async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joining): Promise<JoinResponse> {
   const { peer, token = "" } = given.join!;
   const dialedAddress = (await lookup(peer.address).catch(() => undefined))?.address;
   const config = withAddressTowardsPeer(given, dialedAddress);

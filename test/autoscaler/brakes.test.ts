@@ -267,7 +267,7 @@ test("a pool says that its provider cannot delete a machine", () => {
 describe("idle machines with a loaded image", () => {
   const holding = (base: Node, key = imageKey(imageOn("m1"))): Node => ({
     ...base,
-    metadata: { ...base.metadata, annotations: { [imageReportAnnotation]: JSON.stringify({ held: [key] }) } },
+    metadata: { ...base.metadata, annotations: { [imageReportAnnotation]: JSON.stringify({ stored: [key] }) } },
   });
   const deletedBeside = (other: Node) => {
     const nodes = [holding(node("m0")), holding(node("m1")), other];

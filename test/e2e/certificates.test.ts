@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
         else failures.push(made.stderr);
       }
     })();
-    const started = await first.cli(["certs", "rotate", "--authority", "all", "--overlap", "30s", "--no-wait"]);
+    const started = await first.cli(["certs", "rotate", "--ca", "all", "--overlap", "30s", "--no-wait"]);
     expect([started.code, started.stdout]).toEqual([0, expect.stringContaining("peer-ca is being replaced")]);
     await eventually(
       "a step is taken",

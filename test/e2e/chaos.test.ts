@@ -73,7 +73,7 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
   });
 
   soakTest("a failing component does not affect the clients of other components", async () => {
-    const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", partsSeed];
+    const command = [agentPath, "chaos", "components", "--for", `${seconds}s`, "--every", "5s", "--seed", partsSeed];
     const { code, stdout, stderr } = await run([...command, "-o", "json"], { timeoutMs: 400_000 });
     if (stdout === "") throw new Error(stderr);
     expect({ code, violations: JSON.parse(stdout).violations }).toEqual({ code: 0, violations: [] });

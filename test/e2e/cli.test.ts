@@ -154,7 +154,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       [["get", "pods", "-o", "xml"], "-o takes one of table, wide, json, yaml, name"],
       [["get", "nods"], 'the server doesn\'t have a resource type "nods"; did you mean nodes?'],
       [["certs", "show", "--within", "soon"], '"soon" is not a duration such as 30d or 36h'],
-      [["certs", "rotate", "--authority", "ca,CA"], 'service-account, all, not "CA"'],
+      [["certs", "rotate", "--ca", "ca,CA"], 'service-account, all, not "CA"'],
       [["certs", "rotate", "--without", "ghost"], 'there is no node "ghost" in the cluster'],
       [["get", "pods", "ghost"], 'Error from server (NotFound): pods "ghost" not found'],
       [["exec", "box", "ls", "-l"], "Put -- before the command"],

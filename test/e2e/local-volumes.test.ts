@@ -249,7 +249,12 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
   ])("survive a kill of all agents during the phase %s, from %s to %s", async (phase, from, to) => {
     const { volume: volumeName } = await writesOn(from);
     const metadata = { name: `${phase.toLowerCase()}-${to}` };
-    await apply({ apiVersion: "kubun.dev/v1alpha1", kind: "VolumeMove", metadata, spec: { volumeName, from, to } });
+    await apply({
+      apiVersion: "kubun.dev/v1alpha1",
+      kind: "VolumeMove",
+      metadata,
+      spec: { volumeName, sourceNodeName: from, targetNodeName: to },
+    });
     const earlier = phase === "Copying" ? ["<none>", "Pending"] : ["<none>", "Pending", "Copying"];
     await eventually(
       `the move has reached ${phase}`,

@@ -41,13 +41,13 @@ const outcome = (code: number, output: string, ...writes: string[]) => ({
   writes,
 });
 
-describe("certs rotate --authority", () => {
+describe("certs rotate --ca", () => {
   const none = { replacements: [] };
   const signing = (waitingFor: string[]) => ({
     replacements: [{ authority: "ca", step: "sign", overlapEnds: "2030-01-01T00:00:00Z", waitingFor, without: [] }],
   });
   const rotate = (states: object[], unhealthyReason?: string, flags = "") =>
-    run(`certs rotate --authority ca${flags}`, {
+    run(`certs rotate --ca ca${flags}`, {
       "GET upgrade": [{ nodes: [{ name: "m2", role: "worker", unhealthyReason }] }],
       "GET nodes": states,
     });
@@ -55,12 +55,12 @@ describe("certs rotate --authority", () => {
   test("refuses while a node is down, unless that node is skipped", async () => {
     expect(await rotate([none], "is not ready")).toEqual(outcome(1, "pass --without m2"));
     expect(await rotate([none], "is not ready", " --without m2")).toEqual(
-      outcome(0, "ca was replaced", "POST authorities", "PATCH authorities"),
+      outcome(0, "ca was replaced", "POST certificate-authorities", "PATCH certificate-authorities"),
     );
   });
 
   test("fails with the state if a node never follows", async () => {
-    expect(await rotate([none, signing(["m2"])])).toEqual(outcome(1, "waiting for m2", "POST authorities"));
+    expect(await rotate([none, signing(["m2"])])).toEqual(outcome(1, "waiting for m2", "POST certificate-authorities"));
   });
 
   test("continues an interrupted run, until only the overlap is left", async () => {

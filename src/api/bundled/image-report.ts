@@ -12,7 +12,7 @@ export const loadedAtAnnotation = "kubun.dev/loaded-at";
 /** Images are identified by `imageKey`. */
 export interface ImageReport {
   /** Images whose original files are all on the node. */
-  readonly held: ReadonlySet<string>;
+  readonly stored: ReadonlySet<string>;
   /** Why the node could not copy an image. */
   readonly failures: ReadonlyMap<string, string>;
   /** When the node started copying images. Absent if it has all the images it should have. */
@@ -27,10 +27,10 @@ const heldMax = 5_000;
 const failuresMax = 20;
 const failureLengthMax = 300;
 
-export function formatImageReport({ held, failures, copyingSince }: ImageReport): string {
+export function formatImageReport({ stored, failures, copyingSince }: ImageReport): string {
   const shortened = [...failures].slice(0, failuresMax).map(([key, text]) => [key, text.slice(0, failureLengthMax)]);
   return JSON.stringify({
-    held: [...held].sort().slice(0, heldMax),
+    stored: [...stored].sort().slice(0, heldMax),
     failures: Object.fromEntries(shortened),
     copyingSince,
   });
@@ -48,9 +48,9 @@ export function imageReportOf(node: Node): ImageReport | undefined {
 function parseReport(text: string | undefined): ImageReport | undefined {
   if (text === undefined) return undefined;
   try {
-    const { held, failures, copyingSince } = JSON.parse(text) as Record<string, never>;
+    const { stored, failures, copyingSince } = JSON.parse(text) as Record<string, never>;
     return {
-      held: new Set<string>(held),
+      stored: new Set<string>(stored),
       failures: new Map(Object.entries(failures ?? {}).map(([key, why]) => [key, String(why)])),
       copyingSince: typeof copyingSince === "string" ? copyingSince : undefined,
     };
@@ -60,7 +60,7 @@ function parseReport(text: string | undefined): ImageReport | undefined {
 }
 
 export function holdsImage(node: Node, image: ClusterImage): boolean {
-  return imageReportOf(node)?.held.has(imageKey(image)) ?? false;
+  return imageReportOf(node)?.stored.has(imageKey(image)) ?? false;
 }
 
 /** Returns why the node cannot receive a copy of the image now, or undefined if it can. */

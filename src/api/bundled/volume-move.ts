@@ -6,9 +6,9 @@ export interface VolumeMove extends KubeObject {
   readonly spec: {
     readonly volumeName: string;
     /** The move does nothing if the volume is no longer on this node. */
-    readonly from: string;
+    readonly sourceNodeName: string;
     /** Defaults to a node where the volume's pods fit. */
-    readonly to?: string;
+    readonly targetNodeName?: string;
     /** Allows deleting pods that no controller would recreate. */
     readonly force?: boolean;
   };
@@ -35,11 +35,11 @@ export interface VolumeMoveStatus {
   readonly message?: string | undefined;
   /** When the phase began (RFC 3339). */
   readonly lastTransitionTime?: string;
-  readonly to?: string;
+  readonly targetNodeName?: string;
   /** The volume in the spec and all volumes that share a pod with it. They move together. */
   readonly volumes?: readonly MovingVolume[];
   /** Number of copy passes completed while the pods were running. */
-  readonly passes?: number;
+  readonly completedPasses?: number;
 }
 
 export interface MovingVolume {
@@ -59,8 +59,8 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
     "Moves a local volume to another node. Deleting the object cancels the move and leaves the volume intact.",
   columns: [
     { name: "Volume", type: "string", jsonPath: ".spec.volumeName" },
-    { name: "From", type: "string", jsonPath: ".spec.from" },
-    { name: "To", type: "string", jsonPath: ".status.to" },
+    { name: "From", type: "string", jsonPath: ".spec.sourceNodeName" },
+    { name: "To", type: "string", jsonPath: ".status.targetNodeName" },
     { name: "Phase", type: "string", jsonPath: ".status.phase" },
     { name: "Message", type: "string", jsonPath: ".status.message" },
   ],
@@ -68,11 +68,11 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
     ...object(
       {
         volumeName: described("The name of the PersistentVolume."),
-        from: described("The node that currently holds the volume."),
-        to: described("The destination node. Defaults to a node where the volume's pods fit."),
+        sourceNodeName: described("The node that currently holds the volume."),
+        targetNodeName: described("The destination node. Defaults to a node where the volume's pods fit."),
         force: { type: "boolean", description: "Also delete pods that no controller would recreate." },
       },
-      ["volumeName", "from"],
+      ["volumeName", "sourceNodeName"],
     ),
     ...immutable("a move"),
   },
@@ -80,8 +80,8 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
     phase: { type: "string", enum: [...volumeMovePhases] },
     message: text,
     lastTransitionTime: text,
-    to: text,
+    targetNodeName: text,
     volumes: listOf(object({ name: text, sourceDirectory: text, targetDirectory: text })),
-    passes: count,
+    completedPasses: count,
   }),
 });

@@ -144,7 +144,7 @@ export const adminMethods = {
     await recordCredentials();
   },
 
-  /** Raises an uncaught error in a component of the agent process, which then restarts. Used by `agent chaos parts`. */
+  /** Raises an uncaught error in a component of the agent process, which then restarts. Used by `agent chaos components`. */
   async injectError({ injectError }: AdministeredNode, { part }: { readonly part: string }) {
     if (!injectError(part)) throw new Error(`the agent process has no restartable component ${JSON.stringify(part)}`);
   },

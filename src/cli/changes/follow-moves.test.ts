@@ -7,7 +7,7 @@ import { followMoves } from "./follow-moves.ts";
 test("a command waits for a long volume copy, but not for a disruption budget that never allows an eviction", async () => {
   const world = createFakeWorld();
   let status: VolumeMove["status"] = { phase: "Copying" };
-  const read = async () => [{ metadata: { name: "pv" }, spec: { volumeName: "pv", from: "m1" }, status }];
+  const read = async () => [{ metadata: { name: "pv" }, spec: { volumeName: "pv", sourceNodeName: "m1" }, status }];
   const errors: string[] = [];
   followMoves({ clock: world.clock } as Io, ["pv"], read, { blockedMsMax: 1_000 }).catch(({ message }: Error) =>
     errors.push(message),

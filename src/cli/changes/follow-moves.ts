@@ -44,7 +44,7 @@ export function followMoves(
         if (move !== undefined && !hasMoveEnded(move)) continue;
         left.delete(name);
         if (move?.status?.phase === "Succeeded")
-          out(`persistentvolume/${move.spec.volumeName} moved to ${move.status.to}\n`);
+          out(`persistentvolume/${move.spec.volumeName} moved to ${move.status.targetNodeName}\n`);
         else
           error(
             `The volume ${labelOf(name)} was not moved: ${oneLine(move?.status?.message ?? "the move was canceled")}\n`,

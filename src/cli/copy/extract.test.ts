@@ -57,11 +57,11 @@ test("does not create a link, through which a later entry could write", async ()
 });
 
 test("does not write through links that were in the destination before", async () => {
-  const targetDirectory = await receive(
+  const toDirectory = await receive(
     () => [file("logs/link/key")],
     (at, outside) => symlinkSync(outside, join(at, "link")),
   );
-  expect(targetDirectory.error).toContain("is in the way of a directory");
+  expect(toDirectory.error).toContain("is in the way of a directory");
   const toFile = await receive(
     () => [file("logs/link")],
     (at, outside) => symlinkSync(join(outside, "key"), join(at, "link")),

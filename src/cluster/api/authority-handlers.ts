@@ -1,5 +1,5 @@
 /**
- * Handlers for `agent certs rotate --authority`. They write new CAs to the store, with the keys encrypted for each
+ * Handlers for `agent certs rotate --ca`. They write new CAs to the store, with the keys encrypted for each
  * server. A leader task then advances the rotation, and every node follows it.
  */
 import { badRequest } from "#api/index.ts";

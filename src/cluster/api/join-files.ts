@@ -5,7 +5,7 @@
 import { workerGroup } from "#apiserver/index.ts";
 import type { ServingNames } from "#cluster/certificates/index.ts";
 import { caFiles, type ClusterPki, signCertificate } from "#lib/pki/index.ts";
-import type { JoinAnswer, NodeRecord, WorkerKeys } from "#store/cluster/index.ts";
+import type { JoinResponse, NodeRecord, WorkerKeys } from "#store/cluster/index.ts";
 
 const certificateDays = 365;
 
@@ -14,7 +14,7 @@ export async function workerFiles(
   { name, keys }: Omit<NodeRecord, "keys"> & { readonly keys: WorkerKeys },
   pki: ClusterPki,
   { nowMs, names }: { readonly nowMs: number; readonly names: ServingNames },
-): Promise<JoinAnswer["files"]> {
+): Promise<JoinResponse["files"]> {
   const times = { nowMs, validDays: certificateDays };
   const user = `system:node:${name}`;
   const signClient = (key: string, commonName: string, ...groups: readonly string[]) =>
@@ -48,7 +48,7 @@ export async function workerFiles(
 /**
  * Returns all CA keys, so that a server can issue any of the cluster's certificates, and the store's encryption keys.
  */
-export function serverFiles(pki: ClusterPki, encryptionKeys: string): JoinAnswer["files"] {
+export function serverFiles(pki: ClusterPki, encryptionKeys: string): JoinResponse["files"] {
   return { ...inPkiFolder(caFiles(pki)), "encryption.keys": encryptionKeys };
 }
 

@@ -42,7 +42,7 @@ export async function sendAuthority({ pki, request, storage, families, nodeName 
   const records = await readCaRecords(storage, true);
   return Response.json({
     authorities: { ca: known(pki.ca), "kubelet-client-ca": known(pki.kubeletCa) },
-    successions: records.find(({ name }) => name === "ca")?.successions ?? [],
+    rotationProofs: records.find(({ name }) => name === "ca")?.rotationProofs ?? [],
     ipFamilies: families,
     server: nodeName,
   } satisfies PublicCas);

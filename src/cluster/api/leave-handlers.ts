@@ -25,7 +25,7 @@ const steps: Readonly<Record<LeaveStep, (call: ClusterCall, node: NodeRecord) =>
   plan,
   startMoves,
   readMoves: async ({ client }, { name }) =>
-    (await client.list(volumeMoves)).items.filter(({ spec }) => spec.from === name),
+    (await client.list(volumeMoves)).items.filter(({ spec }) => spec.sourceNodeName === name),
   evict: (call, { name }) => evictPods(callerClient(call), name),
   resign,
   forget,
@@ -66,12 +66,12 @@ async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
  * Cordons the node first, so that it gets no new volumes. The volume moves are forced, which deletes even pods that
  * have no controller. Those pods would be lost with the node anyway.
  */
-async function startMoves(call: ClusterCall, { name: from }: NodeRecord): Promise<readonly VolumeMove[]> {
+async function startMoves(call: ClusterCall, { name: sourceNodeName }: NodeRecord): Promise<readonly VolumeMove[]> {
   const { client } = call;
-  await cordon(callerClient(call), from);
-  const volumes = await findMovableVolumes(client, from);
+  await cordon(callerClient(call), sourceNodeName);
+  const volumes = await findMovableVolumes(client, sourceNodeName);
   return Promise.all(
-    volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, from, force: true })),
+    volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, sourceNodeName, force: true })),
   );
 }
 

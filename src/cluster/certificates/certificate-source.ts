@@ -45,8 +45,8 @@ export function certificateSource(url: string): CertificateSource {
   return {
     authorities,
     async renew(request, trusted) {
-      const { successions } = await authorities();
-      const tls = { ca: followRotations(trusted, successions), serverName: "kubernetes" };
+      const { rotationProofs } = await authorities();
+      const tls = { ca: followRotations(trusted, rotationProofs), serverName: "kubernetes" };
       return ask(renewalSchema, clusterPaths.certificates, { method: "POST", body: JSON.stringify(request), tls });
     },
   };

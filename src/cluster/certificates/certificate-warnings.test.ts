@@ -47,6 +47,6 @@ test("wrong clocks, failed renewals and expiring CAs are reported", () => {
   expect(check({ start: 1, authority: 200 }, "no server answers")).toEqual([
     "CertificateRenewalFailed: no server answers",
     "CertificateNotYetValid: kubelet: not valid yet; check the nodes' clocks",
-    'CaExpiring: ca: expiring on 2027-07-20; rotate with "agent certs rotate --authority"',
+    'CaExpiring: ca: expiring on 2027-07-20; rotate with "agent certs rotate --ca"',
   ]);
 });

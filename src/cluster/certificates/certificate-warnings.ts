@@ -39,7 +39,7 @@ export function certificateWarnings(
     },
     endingAuthorities.length > 0 && {
       reason: "CaExpiring",
-      message: `${namesOf(endingAuthorities)}: ${endOf(endingAuthorities, nowMs)}; rotate with "agent certs rotate --authority"`,
+      message: `${namesOf(endingAuthorities)}: ${endOf(endingAuthorities, nowMs)}; rotate with "agent certs rotate --ca"`,
     },
   ];
   return found.flatMap((each) => (each === false ? [] : [{ node, ...each }]));

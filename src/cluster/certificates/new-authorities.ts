@@ -28,17 +28,17 @@ export async function createAuthorityRecord(name: CaName, options: NewAuthorityO
   const next = await createSuccessor(name, nowMs);
   const certificate = next.certificate === "" ? publicKeyOf(next.key) : next.certificate;
   const keys = Object.fromEntries(Array.from(nodeKeys, ([server, nodeKey]) => [server, seal(nodeKey, next.key)]));
-  const earlier = records.find((record) => record.name === name)?.successions ?? [];
+  const earlier = records.find((record) => record.name === name)?.rotationProofs ?? [];
   return {
     name,
     newest: fingerprintOf(certificate),
     replacement: { step: "trust", startedMs: nowMs, stepStartedMs: nowMs, overlapMs, certificate, keys, without: [] },
-    successions: [...earlier, ...rotationProofsTo(pki, name, certificate)],
+    rotationProofs: [...earlier, ...rotationProofsTo(pki, name, certificate)],
     ...(name === "ca" && { crossCertificate: await crossSign(pki.ca.published, certificate) }),
   };
 }
 
-function rotationProofsTo(pki: ClusterPki, name: CaName, certificate: string): CaRecord["successions"] {
+function rotationProofsTo(pki: ClusterPki, name: CaName, certificate: string): CaRecord["rotationProofs"] {
   if (name === "service-account") return [];
   const { published, certificate: signing, key } = authoritiesOf(pki)[name];
   const present = published.certificate === signing ? [published] : [published, { certificate: signing, key }];

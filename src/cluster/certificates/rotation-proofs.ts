@@ -14,11 +14,11 @@ export function signRotation(
 }
 
 /** Returns `trusted` (PEM) together with all successors. */
-export function followRotations(trusted: string, successions: readonly RotationProof[]): string {
+export function followRotations(trusted: string, rotationProofs: readonly RotationProof[]): string {
   const known = new Map(splitPem(trusted).map((pem) => [fingerprintOf(pem), pem]));
   for (let count = 0; count < known.size;) {
     count = known.size;
-    for (const { before, after, proof } of successions) {
+    for (const { before, after, proof } of rotationProofs) {
       const from = fingerprintOf(before);
       const to = fingerprintOf(after);
       const isTrusted = known.has(from) && !known.has(to);

@@ -33,12 +33,12 @@ export async function updateAuthorities(server: ServerIdentity): Promise<readonl
   for (const record of records.filter(({ newest }) => trusted.has(newest))) saveCrossCertificate(folder, record);
   return records
     .filter(({ replacement }) => replacement === undefined || replacement.step === "remove")
-    .flatMap(({ successions }) => successions.map(({ before }) => before));
+    .flatMap(({ rotationProofs }) => rotationProofs.map(({ before }) => before));
 }
 
 /** A server whose CA is in no record is ahead of them, because `agent recover` has used an older snapshot. */
-const isBehind = ({ newest, successions }: CaRecord, trusted: ReadonlySet<string>): boolean =>
-  !trusted.has(newest) && successions.some(({ before }) => trusted.has(fingerprintOf(before)));
+const isBehind = ({ newest, rotationProofs }: CaRecord, trusted: ReadonlySet<string>): boolean =>
+  !trusted.has(newest) && rotationProofs.some(({ before }) => trusted.has(fingerprintOf(before)));
 
 /** Returns false if the record has no copy of the new CA key for this server. */
 function takeStep({ folder, nodeName }: ServerIdentity, { name, replacement }: CaRecord): boolean {

@@ -51,7 +51,7 @@ export async function readReplacementKeys(storage: Storage) {
   };
 }
 
-const newestOf = ({ successions }: CaRecord): string => successions.at(-1)!.after;
+const newestOf = ({ rotationProofs }: CaRecord): string => rotationProofs.at(-1)!.after;
 
 /** Holds if the key has this record, or does not exist if `record` is undefined. */
 export const isUnchanged = (key: string, record: object | undefined): Compare =>

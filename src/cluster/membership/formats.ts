@@ -1,15 +1,15 @@
 /** Wire formats for the keys and certificates that a server sends to a joining or promoted node. */
 import { formats } from "#lib/base/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
-import { type JoinAnswer, joinAnswerSchema, type Promotion, promotionSchema } from "#store/cluster/index.ts";
+import { type JoinResponse, joinResponseSchema, type Promotion, promotionSchema } from "#store/cluster/index.ts";
 
-export const joinAnswerFormat = new PackedFormat<JoinAnswer>(
+export const joinAnswerFormat = new PackedFormat<JoinResponse>(
   "answer to a join request",
-  formats.joinAnswer.writes,
-  joinAnswerSchema,
+  formats.joinResponse.writes,
+  joinResponseSchema,
 );
 export const promotionFormat = new PackedFormat<Promotion>(
   "answer to a new server",
-  formats.joinAnswer.writes,
+  formats.joinResponse.writes,
   promotionSchema,
 );

@@ -6,7 +6,7 @@ import { type Infer, readJsonAnswer } from "#lib/base/schema/index.ts";
 import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
 import {
   clusterPaths,
-  type JoinAnswer,
+  type JoinResponse,
   type JoinRequest,
   joinText,
   type Membership,
@@ -51,7 +51,7 @@ class JoinError extends Error {
 export class UnansweredJoin extends JoinError {}
 
 /** Rejects with `JoinError`. */
-export async function joinCluster(options: JoinOptions): Promise<JoinAnswer> {
+export async function joinCluster(options: JoinOptions): Promise<JoinResponse> {
   const { peer, token: text, version } = options;
   const { clock } = options.world;
   const { keys, prove } = options.keys;
@@ -116,7 +116,7 @@ export async function askMembership(
   const known = await json(publicCasSchema, `${clusterPaths.ca}?format=json`, {
     tls: { rejectUnauthorized: false },
   });
-  const own = followRotations(trusted, known.successions);
+  const own = followRotations(trusted, known.rotationProofs);
   const ownIds = splitPem(own).map(fingerprintOf);
   const isRelated = splitPem(known.authorities.ca.trusted).some((pem) => ownIds.includes(fingerprintOf(pem)));
   const ca = isRelated ? own : trustedBy(parseToken(token ?? "")?.caHash ?? "", known);
@@ -136,15 +136,15 @@ async function fetchAuthorities(clock: Clock, url: string): Promise<PublicCas> {
 }
 
 /** Returns the CA with this hash and its successors in PEM, or an empty string if there is none. */
-function trustedBy(hash: string, { authorities, successions }: PublicCas): string {
-  const all = [...splitPem(authorities.ca.trusted), ...successions.map(({ before }) => before)];
+function trustedBy(hash: string, { authorities, rotationProofs }: PublicCas): string {
+  const all = [...splitPem(authorities.ca.trusted), ...rotationProofs.map(({ before }) => before)];
   const named = all.find((pem) => fingerprintOf(pem) === hash);
-  return named === undefined ? "" : followRotations(named, successions);
+  return named === undefined ? "" : followRotations(named, rotationProofs);
 }
 
 type Init = Omit<BunFetchRequestInit, "tls"> & { readonly tls: Record<string, unknown> };
 
-async function ask(clock: Clock, url: string, init: Init): Promise<JoinAnswer> {
+async function ask(clock: Clock, url: string, init: Init): Promise<JoinResponse> {
   const response = await send(clock, url, clusterPaths.join, init).catch((error: Error) => {
     throw new UnansweredJoin(error.message, { cause: error });
   });

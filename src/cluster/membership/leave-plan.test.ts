@@ -26,7 +26,7 @@ function node(name: string, { ready = "True", hasImage = false, architecture = "
     canPeer: true,
   }));
   const annotations = {
-    [imageReportAnnotation]: JSON.stringify({ held: hasImage ? [imageKey(image)] : [], failures: {} }),
+    [imageReportAnnotation]: JSON.stringify({ stored: hasImage ? [imageKey(image)] : [], failures: {} }),
     [serverPathsAnnotation]: JSON.stringify(paths),
   };
   const status = { conditions: [{ type: "Ready", status: ready }], nodeInfo: { architecture } } as Node["status"];

@@ -72,13 +72,13 @@ export async function architectureOfFile(path: string): Promise<string | undefin
 }
 
 /** The output of `agent version -o json`. */
-const programVersionSchema = v.object({
+const binaryVersionSchema = v.object({
   kubun: v.string(),
   kubernetes: v.string(),
   commit: v.string(),
   formats: dictionary(v.object({ writes: v.number(), readsMin: v.number(), readsMax: v.number() })),
 });
-export type ProgramVersion = Infer<typeof programVersionSchema>;
+export type ProgramVersion = Infer<typeof binaryVersionSchema>;
 
 /** Runs the binary to get its version. Rejects with the reason if it cannot take over from this one. */
 export async function examineProgram(path: string): Promise<ProgramVersion> {
@@ -93,7 +93,7 @@ export async function examineProgram(path: string): Promise<ProgramVersion> {
 async function askVersion(path: string): Promise<ProgramVersion> {
   const { stdout: output } = await runProgram([path, "version", "-o", "json"]);
   if (!/^\{\s*"kubun":/.test(output)) throw new Error("it is not kubun");
-  return decodeJson(programVersionSchema, output, "its version");
+  return decodeJson(binaryVersionSchema, output, "its version");
 }
 
 export function versionIncompatibility({ kubernetes, formats: next }: ProgramVersion): string | undefined {

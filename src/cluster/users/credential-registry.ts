@@ -303,6 +303,6 @@ function checkLimits({ source, issuedBy }: CredentialOrigin, records: readonly C
     { group: "", resource: "users" },
     "",
     `a cluster has at most ${total} unexpired credentials, and ${perRequester} per requester; ` +
-      'use shorter lifetimes, or invalidate all of them with "agent certs rotate --authority ca"',
+      'use shorter lifetimes, or invalidate all of them with "agent certs rotate --ca ca"',
   );
 }

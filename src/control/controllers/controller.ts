@@ -183,14 +183,14 @@ export interface LiveNodes {
 }
 
 /**
- * Asks the scheduler plugins for a node where the pods would fit if their volumes moved with them. `to` restricts the
+ * Asks the scheduler plugins for a node where the pods would fit if their volumes moved with them. `targetNodeName` restricts the
  * choice to one node.
  */
 export type ChooseNodeForVolumes = (move: {
   readonly volumeNames: readonly string[];
   readonly pods: readonly Pod[];
-  readonly from: string;
-  readonly to: string | undefined;
+  readonly sourceNodeName: string;
+  readonly targetNodeName: string | undefined;
 }) => Promise<{ readonly nodeName: string } | { readonly reason: string }>;
 
 export interface LoadBalancerOptions extends ReservedPorts {

@@ -25,7 +25,7 @@ export const formats = {
   // On the wire.
   raftPeers: only(2),
   clusterApi: only(1),
-  joinAnswer: only(2),
+  joinResponse: only(2),
   controlSocket: only(1),
   volumeTransfer: only(1),
 } as const satisfies FormatTable;

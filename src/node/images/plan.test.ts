@@ -22,7 +22,7 @@ function node(
 ): Node {
   const key = imageKey(image);
   const report = formatImageReport({
-    held: new Set(holds ? [key] : []),
+    stored: new Set(holds ? [key] : []),
     failures: new Map(fails ? [[key, "no"]] : []),
     copyingSince: undefined,
   });
@@ -46,7 +46,7 @@ test.each<[string, Facts, string[]]>([
   ["is short of space, but has a copy", { holds: true, isFull: true }, ["s1", "s2"]],
   ["has another CPU architecture", { architecture: "arm64" }, ["s1", "w1"]],
   ["has another runtime", { annotations: {} }, ["s1", "w1"]],
-  ["reports invalid data", { annotations: { [imageReportAnnotation]: '{"held":7}' } }, ["s1", "w1"]],
+  ["reports invalid data", { annotations: { [imageReportAnnotation]: '{"stored":7}' } }, ["s1", "w1"]],
 ])("selects the nodes that store an image if the second server %s", (_, facts, replicaNodes) => {
   expect(replicaNodesOf(image, [node("w1"), node("s2", facts), node("s1", { holds: true })], nowMs)).toEqual(
     replicaNodes,

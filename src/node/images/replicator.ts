@@ -83,10 +83,10 @@ export class ImageReplicator {
 
   async #reconcile(): Promise<void> {
     const { world, nodeName, nodes, images, holds, onComplete } = this.#options;
-    const held = new Set<string>();
+    const stored = new Set<string>();
     const missing: ClusterImage[] = [];
     for (const image of images()) {
-      if (await holds(image)) held.add(imageKey(image));
+      if (await holds(image)) stored.add(imageKey(image));
       else if (replicaNodesOf(image, [...nodes.list()], world.clock.now()).includes(nodeName)) missing.push(image);
     }
     if (this.#state === "stopped") return;
@@ -97,7 +97,7 @@ export class ImageReplicator {
     const due = missing.find((image) => this.#isDue(image));
     if (due !== undefined && !this.#isCopying) void this.#copy(due);
     if (missing.length === 0 && nodes.get(nodeName) !== undefined) onComplete();
-    await this.#report(held);
+    await this.#report(stored);
   }
 
   #isDue(image: ClusterImage): boolean {
@@ -130,10 +130,10 @@ export class ImageReplicator {
     this.check();
   }
 
-  async #report(held: ReadonlySet<string>): Promise<void> {
+  async #report(stored: ReadonlySet<string>): Promise<void> {
     const { client, nodeName, nodes } = this.#options;
     const failures = new Map([...this.#failures].map(([key, { message }]) => [key, message]));
-    const text = formatImageReport({ held, failures, copyingSince: this.#copyingSince });
+    const text = formatImageReport({ stored, failures, copyingSince: this.#copyingSince });
     const own = nodes.get(nodeName);
     if (own === undefined || own.metadata.annotations?.[imageReportAnnotation] === text) return;
     const patch = { metadata: { annotations: { [imageReportAnnotation]: text } } };

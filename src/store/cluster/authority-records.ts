@@ -61,7 +61,7 @@ const caRecordSchema = v.object({
   /** The rotation in progress. Absent when only one CA is trusted. */
   replacement: v.optional(rotationSchema),
   /** Chain of proofs from the first replaced CA to the newest. */
-  successions: v.array(rotationProofSchema),
+  rotationProofs: v.array(rotationProofSchema),
   /** The newest CA, signed by its predecessor, in PEM. Only `ca` has one. */
   crossCertificate: v.optional(v.string()),
 });

@@ -31,7 +31,7 @@ export type { ProbeAnswer, ProbeTarget } from "./node-probes.ts";
 export {
   clusterPaths,
   clusterSettingsSchema,
-  joinAnswerSchema,
+  joinResponseSchema,
   joinRequestSchema,
   joinText,
   membershipRequestSchema,
@@ -49,7 +49,7 @@ export {
 } from "./protocol.ts";
 export type {
   ClusterSettings,
-  JoinAnswer,
+  JoinResponse,
   JoinRequest,
   Membership,
   MembershipRequest,

@@ -9,7 +9,7 @@ import { readCredentialRotation } from "./credential-rotation.ts";
 import { forgetRemovedServer, recordRemovedServer } from "./exposures.ts";
 import {
   type ClusterSettings,
-  type JoinAnswer,
+  type JoinResponse,
   type JoinRequest,
   type Membership,
   type MembershipRequest,
@@ -61,7 +61,7 @@ export interface JoinOptions {
   /** Reports whether a host at this `host:port` responds, by accepting or refusing a connection. Never rejects. */
   readonly answersAt: (address: string) => Promise<boolean>;
   /** Returns the files to send to a node that joins with this record. */
-  readonly files: (record: JoinRecord) => Promise<JoinAnswer["files"]>;
+  readonly files: (record: JoinRecord) => Promise<JoinResponse["files"]>;
 }
 
 type JoinRecord = NodeRecord & { readonly keys: WorkerKeys };
@@ -100,7 +100,7 @@ export class JoinService {
   }
 
   /** The caller must have verified `request.proof`. `observedAddress` is the request's source address. */
-  async join(request: JoinRequest, observedAddress = request.node.address): Promise<JoinAnswer> {
+  async join(request: JoinRequest, observedAddress = request.node.address): Promise<JoinResponse> {
     const { role } = await this.#checkToken(request);
     this.#checkRequest(request);
     await this.#refuseDuringRotation();

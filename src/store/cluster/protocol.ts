@@ -10,7 +10,7 @@ import { tokenRoleSchema } from "./token.ts";
 export const clusterPaths = {
   /** Unauthenticated GET. Returns the CA certificates in PEM, or `PublicCas` with `?format=json`. */
   ca: "/kubun/v1/ca",
-  /** POST a JoinRequest with a join token. Returns a JoinAnswer. */
+  /** POST a JoinRequest with a join token. Returns a JoinResponse. */
   join: "/kubun/v1/join",
   /** Unauthenticated POST of a MembershipRequest. Returns a Membership. */
   membership: "/kubun/v1/membership",
@@ -19,7 +19,7 @@ export const clusterPaths = {
   /** Nodes POST their own NodeCertificates. Administrators GET a CertificateList. */
   nodeCertificates: "/kubun/v1/certificates/nodes",
   /** Administrators rotate CAs with POST and PATCH. */
-  authorities: "/kubun/v1/authorities",
+  authorities: "/kubun/v1/certificate-authorities",
   /** Workers POST their new keys and their progress during a credential rotation. */
   rotationReports: "/kubun/v1/rotation/reports",
   /** Nodes GET a ServerList. */
@@ -162,7 +162,7 @@ export type PublicCa = Infer<typeof publicCaSchema>;
 /** The public CA information that workers need. */
 export const publicCasSchema = v.object({
   authorities: v.object({ ca: publicCaSchema, "kubelet-client-ca": publicCaSchema }),
-  successions: v.array(rotationProofSchema),
+  rotationProofs: v.array(rotationProofSchema),
   /** The cluster's IP families, primary first. A joining node uses them to choose its address. */
   ipFamilies: v.array(v.picklist(ipFamilies)),
   /** Name of the responding server. */
@@ -189,7 +189,7 @@ export const renewalSchema = v.object({
 });
 export type Renewal = Infer<typeof renewalSchema>;
 
-export const joinAnswerSchema = v.object({
+export const joinResponseSchema = v.object({
   role: tokenRoleSchema,
   clusterId: v.string(),
   /** The server's Raft member ID. 0 for workers and with an external etcd. */
@@ -205,13 +205,13 @@ export const joinAnswerSchema = v.object({
   /** Set if the node will be promoted to server once connectivity with all servers is verified in both directions. */
   awaitsPeering: v.optional(v.literal(true)),
 });
-export type JoinAnswer = Infer<typeof joinAnswerSchema>;
+export type JoinResponse = Infer<typeof joinResponseSchema>;
 
 /**
  * What a worker needs to restart as a server. After a restore, `clusterId` differs from the ID that the worker joined
  * with.
  */
-export const promotionSchema = v.pick(joinAnswerSchema, ["clusterId", "memberId", "files"]);
+export const promotionSchema = v.pick(joinResponseSchema, ["clusterId", "memberId", "files"]);
 export type Promotion = Infer<typeof promotionSchema>;
 
 export const serverListSchema = v.object({

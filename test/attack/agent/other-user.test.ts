@@ -112,7 +112,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       ["status", control],
       ["certs show", control],
       ["certs rotate", control],
-      ["certs rotate --authority all", api],
+      ["certs rotate --ca all", api],
       ["image list", control],
       ["reset --yes", control],
       ["leave --yes", control],

@@ -279,7 +279,7 @@ export class BackupCluster implements AsyncDisposable {
       controllerNames,
       controllerOptions: {
         backups: engine,
-        chooseNodeForVolumes: async ({ to }) => ({ nodeName: to ?? nodeNames[0]! }),
+        chooseNodeForVolumes: async ({ targetNodeName }) => ({ nodeName: targetNodeName ?? nodeNames[0]! }),
       },
       answerProxy: (nodeName, path, request) => this.#answer(nodeName, path.split("/").at(-1)!, request),
     });

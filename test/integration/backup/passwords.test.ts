@@ -26,7 +26,7 @@ test("a backup waits for the new password, and older backups are still checked, 
   expect(status).toMatchObject({ phase: "Completed", passwordGeneration: "0123abcd" });
   expect(snapshotCounts()).toMatchObject({ ...before, "node:m2 m1.0123abcd": 1 });
 
-  await cluster.restore({ backupName: old, when: "Always", volumes: [{ source: "db", volumeName: "db" }] });
+  await cluster.restore({ backupName: old, policy: "Always", volumes: [{ source: "db", volumeName: "db" }] });
   expect(await cluster.readVolume("db")).toEqual(["m1", "db v1"]);
 
   restic.repositories.delete("node:m2 m1");

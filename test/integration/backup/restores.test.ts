@@ -56,7 +56,7 @@ async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngi
   const choices: Parameters<ChooseNodeForVolumes>[0][] = [];
   const chooseNodeForVolumes: ChooseNodeForVolumes = async (choice) => {
     choices.push(choice);
-    return choice.to === "full" ? { reason: "no space" } : { nodeName: choice.to ?? "m2" };
+    return choice.targetNodeName === "full" ? { reason: "no space" } : { nodeName: choice.targetNodeName ?? "m2" };
   };
   const controller = new Stepper(api, restoreController, { backups: { ...engine, ...changes }, chooseNodeForVolumes });
   const kubelet = { jobs: [] as object[], answer: (_job: HostPathJob): object => ({ result: {} }) };
@@ -149,8 +149,8 @@ describe("a restore", () => {
   test.each([
     [undefined, "Failed"],
     ["Missing", "Restoring"],
-  ] as const)("with when=%s backs off, and is %s after a minute of errors", async (when, phase) => {
-    const { controller, step } = await start({ images: true, when });
+  ] as const)("with policy=%s backs off, and is %s after a minute of errors", async (policy, phase) => {
+    const { controller, step } = await start({ images: true, policy });
     const error = "the leader cannot load images because it does not use the embedded runtime";
     await controller.world.advance(hourMs);
     await step(2);
@@ -201,7 +201,7 @@ describe("a restore", () => {
     }));
     await api.add(restores, {
       metadata: { name: "unseen", ownerReferences },
-      spec: { ...spec, when: "Missing" },
+      spec: { ...spec, policy: "Missing" },
       status,
     });
     const controller = new Stepper(api, restoreController);
@@ -266,7 +266,7 @@ describe("a volume restore", () => {
     await setReady("m1", false);
     const { step, choices, unique } = await start(ofData);
     await step(2);
-    expect(choices).toMatchObject([{ volumeNames: ["data"], from: "m1", pods: [podWith("data")] }]);
+    expect(choices).toMatchObject([{ volumeNames: ["data"], sourceNodeName: "m1", pods: [podWith("data")] }]);
     expect([await dataLocation(), await api.names(pods)]).toEqual([`m2/data.${unique}`, ["web"]]);
   });
 
@@ -330,7 +330,7 @@ describe("a volume restore", () => {
   });
 
   test("of missing files waits for the node, and keeps the directory and the pods", async () => {
-    const { controller, step } = await start({ ...ofData, when: "Missing" });
+    const { controller, step } = await start({ ...ofData, policy: "Missing" });
     expect(await step()).toEqual({ phase: "Restoring", node: "m1", directories: ["data"] });
     await setReady("m1", false);
     expect(await step(2)).toEqual({ phase: "Pending", message: "waiting for the node m1" });
@@ -345,11 +345,11 @@ describe("a volume restore", () => {
     ["Missing", "other", true, "m2"],
     ["Always", "data", true, "m2"],
   ] as const)(
-    "from a deleted node, when=%s, with a host path in group %s, movable=%p, goes to %s",
-    async (when, group, movable, node) => {
+    "from a deleted node, policy=%s, with a host path in group %s, movable=%p, goes to %s",
+    async (policy, group, movable, node) => {
       await api.remove(nodes, "m1");
       await setSaved(savedVolume("data"), savedVolume("m1:/srv", { group, hostPath: { path: "/srv", movable } }));
-      expect((await (await start({ ...ofData, when })).step()).node).toBe(node);
+      expect((await (await start({ ...ofData, policy })).step()).node).toBe(node);
     },
   );
 
@@ -363,7 +363,7 @@ describe("a volume restore", () => {
     await api.add(pods, podOf("user", ["copy"]));
     const { controller, step, choices, unique } = await start({ volumes: [{ source: "data", volumeName: "new" }] });
     await step(2);
-    expect(choices).toMatchObject([{ volumeNames: [], from: "", pods: [podWith()] }]);
+    expect(choices).toMatchObject([{ volumeNames: [], sourceNodeName: "", pods: [podWith()] }]);
     expect(controller.writes.slice(1, -1)).toEqual(["POST persistentvolumes"]);
     const volume = await api.get(volumes, "new");
     expect(locationOf(volume)).toBe(`m2/new.${unique}`);
@@ -385,7 +385,7 @@ describe("a volume restore", () => {
 
     test("starts neither while a pod may be running, nor after the node has returned", async () => {
       await setReady("m1", false);
-      const { controller, step } = await start({ ...ofData, when: "NodeLost" });
+      const { controller, step } = await start({ ...ofData, policy: "NodeLost" });
       expect(await step()).toEqual({ phase: "Pending", error: "the pod default/db may still be running on m1" });
       await setReady("m1", true);
       await controller.world.advance(2_000);
@@ -397,7 +397,7 @@ describe("a volume restore", () => {
       await setReady("m1", false);
       await api.remove(pods, "db");
       await api.add(pods, podOf("replacement", ["data"], { spec: { nodeName: "" } }));
-      const { controller, step, unique } = await start({ ...ofData, when: "NodeLost" });
+      const { controller, step, unique } = await start({ ...ofData, policy: "NodeLost" });
       await step();
       await setReady("m1", true);
       expect(await step()).toEqual(unneeded);
@@ -409,7 +409,7 @@ describe("a volume restore", () => {
       for (const name of ["db", "web"]) await api.remove(pods, name);
       await api.add(volumes, volumeOf("other"));
       const both = ["other", "data"].map((name) => ({ source: name, volumeName: name }));
-      const { controller, step, faults, unique } = await start({ volumes: both, when: "NodeLost" });
+      const { controller, step, faults, unique } = await start({ volumes: both, policy: "NodeLost" });
       faults.set("PATCH persistentvolumes/data", failure(409, "Conflict"));
       expect((await step(2)).error).toBe("Conflict");
       faults.clear();
@@ -487,14 +487,14 @@ describe("a host path restore", () => {
   });
 
   test("fails at once if the node refuses the snapshot", async () => {
-    const { step, kubelet } = await start({ hostPath, when: "Missing" });
+    const { step, kubelet } = await start({ hostPath, policy: "Missing" });
     kubelet.answer = ({ snapshot }) => ({ result: snapshot ? { refusal: "forged" } : { needsSnapshot: true } });
     expect(await step(2)).toMatchObject({ phase: "Failed", error: "forged" });
   });
 
   test("that nobody requested waits for the node, and replaces neither files nor pods", async () => {
     await savePath({ singleFile: true });
-    const { step, kubelet, uid } = await start({ hostPath, when: "Missing" });
+    const { step, kubelet, uid } = await start({ hostPath, policy: "Missing" });
     kubelet.answer = () => ({ result: { isKept: true } });
     await step();
     await setReady("m1", false);
@@ -519,18 +519,21 @@ describe("a host path restore", () => {
     ["m1:/srv", "Always", "the node m1 is not ready; choose another with --node"],
     ["m1:/srv", "Missing", gone("m1:/srv")],
     ["other", "Missing", gone("other -n default")],
-  ] as const)("of %s with when=%s does not choose another node for a worker's files", async (source, when, error) => {
-    await api.remove(nodes, "m1");
-    expect(await (await start({ hostPath: { source, path: "/srv" }, when })).step()).toEqual({
-      phase: "Failed",
-      error,
-    });
-  });
+  ] as const)(
+    "of %s with policy=%s does not choose another node for a worker's files",
+    async (source, policy, error) => {
+      await api.remove(nodes, "m1");
+      expect(await (await start({ hostPath: { source, path: "/srv" }, policy })).step()).toEqual({
+        phase: "Failed",
+        error,
+      });
+    },
+  );
 
   test("moves a server's path to the leader, and warns if other files are there", async () => {
     await savePath({ movable: true });
     await api.remove(nodes, "m1");
-    const { step, kubelet } = await start({ hostPath, when: "Missing" });
+    const { step, kubelet } = await start({ hostPath, policy: "Missing" });
     kubelet.answer = () => ({ result: { isKept: true } });
     expect((await step(2)).warnings).toEqual([
       'leader:/srv exists and was not overwritten. To replace it, run "agent volume restore m1:/srv --backup b --node leader"',

@@ -252,7 +252,13 @@ describe("a verification", () => {
   test("reads the repository once, and replaces the previous result", async () => {
     const { controller, store, checked } = await startBackupController();
     store(repository, { id: "other" }, { id: "a-in-full" });
-    const verification = { request: "before", sequence: 4, error: "damaged", substitution: "yes", failedRepositories };
+    const verification = {
+      request: "before",
+      sequence: 4,
+      error: "damaged",
+      keyMismatchError: "yes",
+      failedRepositories,
+    };
     await addBackup(api, "b", { spec: requested, status: { ...storedIn(bucket), verification } });
     await controller.settle();
     expect((await statusOf("b")).verification).toEqual({
@@ -266,7 +272,12 @@ describe("a verification", () => {
 
   test.each([
     ["a missing snapshot", "Completed", "key", { error: `${label} is missing the snapshot a` }],
-    ["a replaced repository", "Failed", "other", { error: `the backup failed; ${replaced}`, substitution: replaced }],
+    [
+      "a replaced repository",
+      "Failed",
+      "other",
+      { error: `the backup failed; ${replaced}`, keyMismatchError: replaced },
+    ],
   ])("reports %s", async (_, phase, keyDigest, result) => {
     const { controller, store } = await startBackupController();
     store(repository, { id: "other" }).keyDigest = keyDigest;

@@ -123,7 +123,7 @@ test("a lost node's host paths are restored on the leader with their pods, excep
   await cluster.client.delete(nodes, { name: "m2" });
   cluster.files.set("m1:/mnt/disk", "other files");
   const restore = async (source: string, path: string) =>
-    (await cluster.restore({ backupName: "b2", when: "Missing", hostPath: { source, path } })).status!;
+    (await cluster.restore({ backupName: "b2", policy: "Missing", hostPath: { source, path } })).status!;
 
   expect(await restore("m2:/srv/shop/pgdata", "/srv/shop/pgdata")).toMatchObject({ phase: "Succeeded", node: "m1" });
   expect(cluster.files.get("m1:/srv/shop/pgdata")).toBe("/srv/shop/pgdata v1");

@@ -88,13 +88,13 @@ export class CertificateCluster {
 
   async replace(...names: readonly string[]): Promise<void> {
     const body = new TextEncoder().encode(JSON.stringify({ names, overlapMs: 60_000 }));
-    await rotateAuthorities(this.anyServer().call("/kubun/v1/authorities", body));
+    await rotateAuthorities(this.anyServer().call("/kubun/v1/certificate-authorities", body));
   }
 
   /** Makes the current rotations stop waiting for these nodes. */
   async exclude(...without: readonly string[]): Promise<void> {
     const body = new TextEncoder().encode(JSON.stringify({ without }));
-    await hurryRotations(this.anyServer().call("/kubun/v1/authorities", body));
+    await hurryRotations(this.anyServer().call("/kubun/v1/certificate-authorities", body));
   }
 
   /** Runs the leader's periodic step, and returns the leader's key. */
@@ -192,8 +192,8 @@ abstract class TestNode {
       authorities,
       renew: async (request, trusted) => {
         const server = choose();
-        const { successions } = await authorities();
-        const own: End = { certificate: "", trusted: followRotations(trusted, successions), nowMs: this.now() };
+        const { rotationProofs } = await authorities();
+        const own: End = { certificate: "", trusted: followRotations(trusted, rotationProofs), nowMs: this.now() };
         const { certificate } = server.pki.apiServer;
         if (!accepts(own, { ...own, certificate })) throw new Error(`${server.name} is not trusted`);
         return ask(server, "/kubun/v1/certificates", new TextEncoder().encode(JSON.stringify(request)));

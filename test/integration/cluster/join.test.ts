@@ -152,7 +152,7 @@ test("anyone can read the CA certificates", async () => {
   const [ca, kubeletCa] = [pki.ca, pki.kubeletCa].map(({ trusted }) => ({ trusted, signing: fingerprintOf(trusted) }));
   expect((await call("GET", "ca?format=json", undefined, null)).body).toEqual({
     authorities: { ca, "kubelet-client-ca": kubeletCa },
-    successions: [],
+    rotationProofs: [],
     ipFamilies: ["IPv4"],
     server: "m1",
   });
@@ -344,8 +344,8 @@ describe("a joining node", () => {
     await using cluster = await listen();
     const newest = fingerprintOf(pki.ca.certificate);
     const proof = keyProof.create(pki.frontProxyCa.key, rotationText(fingerprintOf(foreignCa), newest));
-    const successions = [{ before: foreignCa, after: pki.ca.certificate, proof }];
-    await putRecord(cluster.storage, caRecordKey("ca"), { name: "ca", newest, successions });
+    const rotationProofs = [{ before: foreignCa, after: pki.ca.certificate, proof }];
+    await putRecord(cluster.storage, caRecordKey("ca"), { name: "ca", newest, rotationProofs });
     await cluster.join({ token: cluster.tokenFor(foreignCa) });
     expect(await cluster.ask({ trusted: foreignCa })).toEqual({ ...member, isRelated: true });
   });

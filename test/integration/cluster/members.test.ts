@@ -348,7 +348,7 @@ describe("leaving", () => {
     await client.delete(persistentVolumeClaims, { namespace, name: "terminating" });
     await addVolume("unused");
     await client.patch(persistentVolumes, { name: "unused" }, { metadata: { annotations: null } }, merge);
-    await startMove(client, { volumeName: "elsewhere", from: "w2" });
+    await startMove(client, { volumeName: "elsewhere", sourceNodeName: "w2" });
 
     const departure = createDeparture({ client: clientOf(nodeUser("w1")), ...noHooks });
     expect(await departure.plan()).toMatchObject({
@@ -358,7 +358,11 @@ describe("leaving", () => {
     expect((await findNode(client, "w1"))?.spec?.unschedulable).toBeUndefined();
     const moves = await departure.startMoves();
     expect(moves.map(({ spec }) => spec)).toEqual(
-      ["bound", "retained", "stateful", "uncontrolled"].map((volumeName) => ({ volumeName, from: "w1", force: true })),
+      ["bound", "retained", "stateful", "uncontrolled"].map((volumeName) => ({
+        volumeName,
+        sourceNodeName: "w1",
+        force: true,
+      })),
     );
     expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
     expect(await departure.readMoves()).toMatchObject(moves);
@@ -367,7 +371,7 @@ describe("leaving", () => {
   test("keeps a volume move in progress, and replaces a finished move", async () => {
     const { api, client } = await newCluster();
     await establish(api, "volumemoves.kubun.dev");
-    const spec = { volumeName: "data", from: "w3" };
+    const spec = { volumeName: "data", sourceNodeName: "w3" };
     const move = await client.create(volumeMoves, { metadata: { name: "data", finalizers: ["kubun.dev/test"] }, spec });
     expect(await startMove(client, spec)).toMatchObject(move);
     await api.call("PUT", `/apis/${move.apiVersion}/volumemoves/data/status`, { ...move, status: { phase: "Failed" } });

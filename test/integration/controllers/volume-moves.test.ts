@@ -18,9 +18,14 @@ import {
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 const api = new SharedApi();
-const spec = { volumeName: "data", from: "m1" };
+const spec = { volumeName: "data", sourceNodeName: "m1" };
 const planned = (name: string) => ({ name, sourceDirectory: name, targetDirectory: `${name}.new` });
-const inPhase = (phase: VolumeMoveStatus["phase"]) => ({ phase, to: "m2", volumes: [planned("data")], passes: 2 });
+const inPhase = (phase: VolumeMoveStatus["phase"]) => ({
+  phase,
+  targetNodeName: "m2",
+  volumes: [planned("data")],
+  completedPasses: 2,
+});
 const removeOld = "DELETE nodes/m1/proxy/localVolumes/data";
 const removeNew = "DELETE nodes/m2/proxy/localVolumes/data.new";
 
@@ -32,8 +37,8 @@ async function start(status?: VolumeMoveStatus, changes: object = {}) {
     status,
   });
   const controller = new Stepper(api, volumeMoveController, {
-    chooseNodeForVolumes: async ({ to, volumeNames }) =>
-      to === "full" ? { reason: `no space for ${volumeNames.join()}` } : { nodeName: "m2" },
+    chooseNodeForVolumes: async ({ targetNodeName, volumeNames }) =>
+      targetNodeName === "full" ? { reason: `no space for ${volumeNames.join()}` } : { nodeName: "m2" },
   });
   const kubelet = { isInUse: false, transfers: [] as string[] };
   const faults = new Map<string, () => Response>();
@@ -75,14 +80,14 @@ describe("a volume move", () => {
     kubelet.isInUse = true;
     expect(await step()).toEqual({
       phase: "Copying",
-      to: "m2",
+      targetNodeName: "m2",
       volumes: [{ name: "data", sourceDirectory: "data", targetDirectory }],
-      passes: 0,
+      completedPasses: 0,
       lastTransitionTime: formatTime(startMs),
     });
     await controller.world.advance(1_000);
     expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 500 });
-    expect(await step()).toMatchObject({ passes: 2, lastTransitionTime: formatTime(startMs) });
+    expect(await step()).toMatchObject({ completedPasses: 2, lastTransitionTime: formatTime(startMs) });
     expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 50 });
     expect([await volumeState(), await api.names(pods)]).toEqual(["m1/data", ["db", "web"]]);
 
@@ -138,7 +143,7 @@ describe("a volume move", () => {
     ],
     [
       "the node full cannot take it: no space for data",
-      { to: "full" },
+      { targetNodeName: "full" },
       () => api.patch(volumes, "data", { spec: { claimRef: null } }),
     ],
     [
@@ -155,8 +160,8 @@ describe("a volume move", () => {
     expect(controller.events).toEqual([`Warning MoveFailed move: ${message}`]);
   });
 
-  test.each([{ from: "m2" }, { to: "m1" }])("with %j has nothing to do", async (changes) => {
-    expect(await (await start(undefined, changes)).step()).toMatchObject({ phase: "Succeeded", to: "m1" });
+  test.each([{ sourceNodeName: "m2" }, { targetNodeName: "m1" }])("with %j has nothing to do", async (changes) => {
+    expect(await (await start(undefined, changes)).step()).toMatchObject({ phase: "Succeeded", targetNodeName: "m1" });
   });
 
   test("waits for an earlier move, and needs a scheduler", async () => {
@@ -259,7 +264,7 @@ describe("a volume move", () => {
   });
 
   test("counts only consecutive errors", async () => {
-    const { controller, step } = await start({ ...inPhase("Copying"), passes: 0 });
+    const { controller, step } = await start({ ...inPhase("Copying"), completedPasses: 0 });
     const loseAddress = () => api.patch(nodes, "m1", { status: { addresses: null } });
     await loseAddress();
     await step();
@@ -289,12 +294,12 @@ test.each<[string, string, VolumeMoveStatus, boolean]>([
   ["z", "m1", { phase: "Pending" }, false],
   ["z", "m1", { phase: "Copying" }, true],
   ["a", "m1", { phase: "Failed" }, false],
-  ["a", "m2", { phase: "Copying", to: "m1" }, true],
-  ["a", "m2", { phase: "Copying", to: "m3" }, false],
-])("a move from m1 waits for the move %s from %s with %j: %p", (name, from, status, waits) => {
+  ["a", "m2", { phase: "Copying", targetNodeName: "m1" }, true],
+  ["a", "m2", { phase: "Copying", targetNodeName: "m3" }, false],
+])("a move from m1 waits for the move %s from %s with %j: %p", (name, sourceNodeName, status, waits) => {
   const others = [
-    { metadata: { name: "a" }, spec: { ...spec, from: "m4" } },
-    { metadata: { name }, spec: { ...spec, from }, status },
+    { metadata: { name: "a" }, spec: { ...spec, sourceNodeName: "m4" } },
+    { metadata: { name }, spec: { ...spec, sourceNodeName }, status },
   ];
   expect(predecessorOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
 });

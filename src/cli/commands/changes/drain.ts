@@ -120,7 +120,7 @@ interface Moves {
 /** Each move evicts its own pods. The remaining pods keep running if a move fails. */
 async function moveVolumes(io: Io, { client }: Session, { node, volumes, endMs, force }: Moves): Promise<void> {
   const claims = new Map(volumes.map((volume) => [volume.metadata.name!, volumeLabel(volume)]));
-  for (const volumeName of claims.keys()) await startMove(client, { volumeName, from: node, force });
+  for (const volumeName of claims.keys()) await startMove(client, { volumeName, sourceNodeName: node, force });
   const readMoves = async () => {
     if (performance.now() < endMs) return (await client.list(volumeMoves, {})).items;
     throw new UsageError(

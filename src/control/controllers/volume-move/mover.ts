@@ -71,13 +71,14 @@ export class Mover {
   }
 
   async plan(chooseNode: ChooseNodeForVolumes): Promise<VolumeMoveStatus> {
-    const { volumeName, from, to } = this.#move.spec;
+    const { volumeName, sourceNodeName, targetNodeName } = this.#move.spec;
     const { items: allVolumes } = await this.#client.list(volumeResource, {});
     const volume = allVolumes.find(({ metadata }) => metadata.name === volumeName);
     if (volume === undefined || !isLocalVolume(volume)) throw new MoveRefusal(`${volumeName} is not a local volume`);
-    if (localNodeOf(volume) !== from || to === from) return { phase: "Succeeded", to: localNodeOf(volume) };
-    if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: from })))) {
-      throw new MoveRefusal(`the node ${from} is not ready, so its files cannot be read`);
+    if (localNodeOf(volume) !== sourceNodeName || targetNodeName === sourceNodeName)
+      return { phase: "Succeeded", targetNodeName: localNodeOf(volume) };
+    if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: sourceNodeName })))) {
+      throw new MoveRefusal(`the node ${sourceNodeName} is not ready, so its files cannot be read`);
     }
     const group = groupOf(volume, allVolumes, await this.#podsBeside(volume));
     const refusal = refusalOf(group, this.#move);
@@ -85,10 +86,10 @@ export class Mover {
     const unused = group.volumes.find((each) => !isLocalVolumeUsed(each));
     if (unused !== undefined) throw new MoveRefusal(`the node has not reported files of ${unused.metadata.name} yet`);
     const volumeNames = group.volumes.map(({ metadata }) => metadata.name!);
-    const choice = await chooseNode({ volumeNames, pods: group.pods, from, to });
+    const choice = await chooseNode({ volumeNames, pods: group.pods, sourceNodeName, targetNodeName });
     if ("reason" in choice) {
       throw new MoveRefusal(
-        `${to === undefined ? "no other node can" : `the node ${to} cannot`} take it: ${choice.reason}`,
+        `${targetNodeName === undefined ? "no other node can" : `the node ${targetNodeName} cannot`} take it: ${choice.reason}`,
       );
     }
     const unique = this.#move.metadata.uid!.slice(0, 8);
@@ -97,14 +98,16 @@ export class Mover {
       sourceDirectory: localFolderOf(each),
       targetDirectory: newFolderOf(each, unique),
     }));
-    return { phase: "Copying", to: choice.nodeName, volumes, passes: 0 };
+    return { phase: "Copying", targetNodeName: choice.nodeName, volumes, completedPasses: 0 };
   }
 
   async copy(): Promise<VolumeMoveStatus> {
-    const { passes = 0 } = this.#status;
+    const { completedPasses = 0 } = this.#status;
     const volumes = await this.#volumes();
-    if (passes < livePasses) {
-      return (await this.#transfer(volumes, passes + 1)) ? { ...this.#status, passes: passes + 1 } : this.#status;
+    if (completedPasses < livePasses) {
+      return (await this.#transfer(volumes, completedPasses + 1))
+        ? { ...this.#status, completedPasses: completedPasses + 1 }
+        : this.#status;
     }
     for (const pod of await this.#podsOnOldNode(volumes)) {
       const blocker = await this.#evict(pod, { isDry: true });
@@ -114,12 +117,12 @@ export class Mover {
   }
 
   async switchOver(): Promise<VolumeMoveStatus> {
-    const { to, volumes: planned = [] } = this.#status;
+    const { targetNodeName, volumes: planned = [] } = this.#status;
     const volumes = await this.#volumes();
     const annotations = { [localAnnotations.moving]: this.#move.metadata.name! };
     for (const [index, volume] of volumes.entries()) {
       if (localFolderOf(volume) === planned[index]!.targetDirectory) continue;
-      await this.#place(volume, { nodeName: to!, folder: planned[index]!.targetDirectory, annotations });
+      await this.#place(volume, { nodeName: targetNodeName!, folder: planned[index]!.targetDirectory, annotations });
     }
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
@@ -132,51 +135,52 @@ export class Mover {
   }
 
   async finish(): Promise<VolumeMoveStatus> {
-    const { to, volumes = [] } = this.#status;
+    const { targetNodeName, volumes = [] } = this.#status;
     const moved: PersistentVolume[] = [];
     for (const { name, targetDirectory } of volumes) {
-      const volume = await this.#release(name, targetDirectory, { nodeName: to!, folder: targetDirectory });
-      if (volume !== undefined && localNodeOf(volume) === to) moved.push(volume);
+      const volume = await this.#release(name, targetDirectory, { nodeName: targetNodeName!, folder: targetDirectory });
+      if (volume !== undefined && localNodeOf(volume) === targetNodeName) moved.push(volume);
     }
     // The scheduler may have bound a pod to the old node before it saw the change. Such a pod has never run, so it is
     // safe to delete.
     for (const pod of await this.#podsOnOldNode(moved)) await deleteObject(this.#client, podResource, pod);
     for (const { name, sourceDirectory } of volumes)
-      await this.#removeDirectory(name, this.#move.spec.from, sourceDirectory);
+      await this.#removeDirectory(name, this.#move.spec.sourceNodeName, sourceDirectory);
     return { ...this.#status, phase: "Succeeded" };
   }
 
   /** Preserves the status message, which explains why the move failed. */
   async rollBack(): Promise<VolumeMoveStatus> {
-    const { to, volumes = [] } = this.#status;
+    const { targetNodeName, volumes = [] } = this.#status;
     for (const { name, sourceDirectory, targetDirectory } of volumes) {
       const volume = await this.#release(name, targetDirectory, {
-        nodeName: this.#move.spec.from,
+        nodeName: this.#move.spec.sourceNodeName,
         folder: sourceDirectory,
       });
-      if (volume === undefined || localNodeOf(volume) === to) continue;
+      if (volume === undefined || localNodeOf(volume) === targetNodeName) continue;
       // These pods were waiting on the new node and never ran. Force-delete them, because that node may be down.
       const waiting = (await this.#podsBeside(volume)).filter(
-        (pod) => pod.spec?.nodeName === to && usesVolume(pod, volume),
+        (pod) => pod.spec?.nodeName === targetNodeName && usesVolume(pod, volume),
       );
       for (const pod of waiting) await deleteObject(this.#client, podResource, pod, { gracePeriodSeconds: 0 });
     }
-    for (const { name, targetDirectory } of volumes) await this.#removeDirectory(name, to!, targetDirectory);
+    for (const { name, targetDirectory } of volumes)
+      await this.#removeDirectory(name, targetNodeName!, targetDirectory);
     return { ...this.#status, phase: "Failed", message: this.#move.status?.message };
   }
 
   /** Returns true once the pass is complete for all volumes. */
   async #transfer(volumes: readonly PersistentVolume[], pass: LocalTransfer["pass"]): Promise<boolean> {
-    const { to, volumes: planned = [] } = this.#status;
-    const sourceNode = await this.#client.get(nodeResource, { name: this.#move.spec.from });
+    const { targetNodeName, volumes: planned = [] } = this.#status;
+    const sourceNode = await this.#client.get(nodeResource, { name: this.#move.spec.sourceNodeName });
     const source = kubeletOf(sourceNode, { defaultPort: kubeletPortDefault });
-    if (source === undefined) throw new Error(`the node ${this.#move.spec.from} has no address yet`);
+    if (source === undefined) throw new Error(`the node ${this.#move.spec.sourceNodeName} has no address yet`);
     const transfer = async ({ sourceDirectory, targetDirectory }: MovingVolume, index: number): Promise<boolean> => {
       const kind = "localVolumes";
       const { isInUse } = await allowReader(
         this.#client,
         { nodeName: source.nodeName, kind, folder: sourceDirectory },
-        to!,
+        targetNodeName!,
       );
       // A force-deleted pod may still be running.
       if (isInUse && pass === "last") return false;
@@ -185,7 +189,7 @@ export class Mover {
         sizeBytes: storageBytes(volumes[index]!.spec!.capacity),
         pass,
       };
-      return transferToNode(this.#client, { nodeName: to!, kind, folder: targetDirectory }, request);
+      return transferToNode(this.#client, { nodeName: targetNodeName!, kind, folder: targetDirectory }, request);
     };
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
@@ -201,7 +205,9 @@ export class Mover {
   }
 
   async #podsOnOldNode(volumes: readonly PersistentVolume[]): Promise<readonly Pod[]> {
-    const { items } = await this.#client.list(podResource, { fieldSelector: `spec.nodeName=${this.#move.spec.from}` });
+    const { items } = await this.#client.list(podResource, {
+      fieldSelector: `spec.nodeName=${this.#move.spec.sourceNodeName}`,
+    });
     return items.filter((pod) => volumes.some((volume) => usesVolume(pod, volume)));
   }
 

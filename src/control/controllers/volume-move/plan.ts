@@ -23,7 +23,8 @@ export function refusalOf({ pods }: VolumeGroup, { spec }: VolumeMove): string |
 export function predecessorOf(move: VolumeMove, all: readonly VolumeMove[]): VolumeMove | undefined {
   const rank = ({ metadata, status }: VolumeMove) =>
     `${(status?.phase ?? "Pending") === "Pending" ? 1 : 0} ${metadata.creationTimestamp} ${metadata.name}`;
-  const shareNode = ({ spec, status }: VolumeMove) => spec.from === move.spec.from || status?.to === move.spec.from;
+  const shareNode = ({ spec, status }: VolumeMove) =>
+    spec.sourceNodeName === move.spec.sourceNodeName || status?.targetNodeName === move.spec.sourceNodeName;
   return all.find(
     (other) =>
       other.metadata.name !== move.metadata.name &&

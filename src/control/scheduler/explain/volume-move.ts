@@ -9,9 +9,9 @@ export interface PlannedMove {
   readonly volumeNames: readonly string[];
   /** All pods that use one of the volumes. May be empty. */
   readonly pods: readonly Pod[];
-  readonly from: string;
-  /** If `to` is given, no other node is considered. */
-  readonly to: string | undefined;
+  readonly sourceNodeName: string;
+  /** If `targetNodeName` is given, no other node is considered. */
+  readonly targetNodeName: string | undefined;
 }
 
 /**
@@ -19,14 +19,16 @@ export interface PlannedMove {
  * must fit there too. Never preempts. Mutates the snapshot.
  */
 export function planVolumeMove(
-  { volumeNames, pods, from, to }: PlannedMove,
+  { volumeNames, pods, sourceNodeName, targetNodeName }: PlannedMove,
   snapshot: Snapshot,
 ): { readonly nodeName: string } | { readonly reason: string } {
   for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid!);
   const elsewhere: NodeSelector = {
-    nodeSelectorTerms: [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "NotIn", values: [from] }] }],
+    nodeSelectorTerms: [
+      { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "NotIn", values: [sourceNodeName] }] },
+    ],
   };
-  let nodeName = to;
+  let nodeName = targetNodeName;
   for (const pod of pods.length > 0 ? pods : [undefined]) {
     const required = nodeName === undefined ? elsewhere : affinityToNode(nodeName).required!;
     const volume: Snapshot["storage"]["volume"] = (name) => {

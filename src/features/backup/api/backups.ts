@@ -72,7 +72,7 @@ export const hasRestoreEnded = ({ status }: Restore): boolean =>
  * reports them.
  */
 export const hasUnseenWarnings = ({ spec, status }: Restore): boolean =>
-  spec.when === "Missing" && status?.phase === "Succeeded" && (status.warnings ?? []).length > 0;
+  spec.policy === "Missing" && status?.phase === "Succeeded" && (status.warnings ?? []).length > 0;
 
 export const isVerificationPending = ({ spec, status }: Backup): boolean =>
   spec.verificationRequest !== undefined && spec.verificationRequest !== status?.verification?.request;

@@ -88,14 +88,14 @@ export async function adoptRestoredBackup(
   );
   const wanted: Restore[] = Array.from(groups.values(), (group, index) => ({
     metadata: { name: `${backupName}-${index + 1}` },
-    spec: { backupName, when: "Missing", volumes: group.map(({ name }) => ({ source: name, volumeName: name })) },
+    spec: { backupName, policy: "Missing", volumes: group.map(({ name }) => ({ source: name, volumeName: name })) },
   }));
   for (const [index, { name: source, hostPath }] of volumes.filter((each) => each.hostPath).entries()) {
-    const spec = { backupName, when: "Missing", hostPath: { source, path: hostPath!.path } } as const;
+    const spec = { backupName, policy: "Missing", hostPath: { source, path: hostPath!.path } } as const;
     wanted.push({ metadata: { name: `${backupName}-path-${index + 1}` }, spec });
   }
   if (images.length > 0)
-    wanted.push({ metadata: { name: `${backupName}-images` }, spec: { backupName, when: "Missing", images: true } });
+    wanted.push({ metadata: { name: `${backupName}-images` }, spec: { backupName, policy: "Missing", images: true } });
   for (const { metadata } of (await client.list(restores, {})).items) {
     if (!wanted.some((each) => each.metadata.name === metadata.name))
       await ifFound(client.delete(restores, { name: metadata.name! }));

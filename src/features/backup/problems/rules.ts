@@ -36,17 +36,17 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     const { location, newest, failed, damaged, late, lastVerificationTime } = survey;
     yield* copyProblems(survey);
     const parameters = { location };
-    const substituted = failed?.status!.substitution ? failed : damaged;
-    const substitution = failed?.status!.substitution ?? damaged?.status!.verification!.substitution;
-    if (substituted && substitution) {
+    const substituted = failed?.status!.keyMismatchError ? failed : damaged;
+    const keyMismatchError = failed?.status!.keyMismatchError ?? damaged?.status!.verification!.keyMismatchError;
+    if (substituted && keyMismatchError) {
       yield {
         code: "BackupRepositorySubstituted",
         ...described("Backup", substituted.metadata, "kubun.dev"),
         parameters,
-        detail: substitution,
+        detail: keyMismatchError,
       };
     }
-    if (failed && !failed.status!.substitution) {
+    if (failed && !failed.status!.keyMismatchError) {
       const { phase, completionTime: since, errors = [] } = failed.status!;
       const code = phase === "Failed" ? "BackupFailed" : "BackupIncomplete";
       yield {
@@ -66,7 +66,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
       };
     }
     const isVerifying = backups.some((each) => each.spec.target.location === location && isVerificationPending(each));
-    if (damaged && !damaged.status!.verification!.substitution) {
+    if (damaged && !damaged.status!.verification!.keyMismatchError) {
       const { time: since, error: detail } = damaged.status!.verification!;
       yield {
         code: "BackupVerificationFailed",

@@ -173,7 +173,7 @@ export const healthProblemDefinitions = {
   CaExpiring: {
     severity: "warning",
     what: "A CA certificate on node {name} expires within a year.",
-    remedy: 'Rotate it with "agent certs rotate --authority".',
+    remedy: 'Rotate it with "agent certs rotate --ca".',
   },
   ScheduledSnapshotFailed: {
     severity: "critical",

@@ -122,7 +122,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   CaExpiring: {
     what: "{name} 노드의 인증 기관이 1년 안에 만료됩니다.",
-    remedy: '"agent certs rotate --authority"로 교체하세요.',
+    remedy: '"agent certs rotate --ca"로 교체하세요.',
   },
   ScheduledSnapshotFailed: {
     what: "서버 {node}이(가) 저장소의 예약된 스냅샷을 만들지 못합니다.",

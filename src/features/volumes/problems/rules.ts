@@ -45,7 +45,7 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
       code: "VolumeMoveFailed",
       ...described("VolumeMove", metadata, "kubun.dev"),
       since: status.lastTransitionTime,
-      parameters: { volume: spec.volumeName, node: spec.from },
+      parameters: { volume: spec.volumeName, node: spec.sourceNodeName },
       detail: status.message,
     };
   }

@@ -82,8 +82,8 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
     .filter((move) => !hasMoveEnded(move))
     .flatMap(({ spec, status }) =>
       (status?.volumes ?? []).flatMap((each) => [
-        `${spec.from}/${each.sourceDirectory}`,
-        `${status!.to}/${each.targetDirectory}`,
+        `${spec.sourceNodeName}/${each.sourceDirectory}`,
+        `${status!.targetNodeName}/${each.targetDirectory}`,
       ]),
     );
   const restored = restores.flatMap(({ status }) =>

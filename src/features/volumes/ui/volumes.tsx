@@ -148,10 +148,13 @@ function askToDecide({ source = "", claim }: ListedFolder, action: BackupRule["s
   ask({ title: `${verb}: ${source}`, text: t.backupDecisionText, verb, act });
 }
 
-function askToMove({ claim, volume: volumeName, node: from }: ListedFolder): void {
+function askToMove({ claim, volume: volumeName, node: sourceNodeName }: ListedFolder): void {
   const act = async () => {
     const move = { apiVersion: "kubun.dev/v1alpha1", kind: "VolumeMove", metadata: { generateName: `${volumeName}-` } };
-    await request(sources.volumeMoves.path, { method: "POST", body: { ...move, spec: { volumeName, from } } });
+    await request(sources.volumeMoves.path, {
+      method: "POST",
+      body: { ...move, spec: { volumeName, sourceNodeName } },
+    });
     return t.moveBegun;
   };
   ask({ title: t.moveQuestion(claim ?? volumeName!), text: t.moveText, verb: t.move, act });

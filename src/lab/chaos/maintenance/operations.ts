@@ -264,7 +264,7 @@ function rotateCa({ fleet, users, random, here }: OperationContext): Step {
   const ca = random.pick(["ca", "peer-ca", "kubelet-client-ca"]);
   const old = here.pem(`${ca}.crt`).trim();
   return {
-    ...commandStep(fleet, here, ["certs", "rotate", "--authority", ca, "--overlap", "1s"]),
+    ...commandStep(fleet, here, ["certs", "rotate", "--ca", ca, "--overlap", "1s"]),
     verify() {
       if (ca === "ca") users.revoke();
       for (const agent of fleet.members)

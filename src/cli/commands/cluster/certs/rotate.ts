@@ -12,12 +12,12 @@ import { connectionOf, describeRotation, parseDays } from "./certificates.ts";
 const syntax = defineCommand(
   "rotate",
   "renew certificates, or rotate certificate authorities",
-  "Renew this node's certificates now. With --authority, rotate the cluster's certificate authorities (CAs) without " +
+  "Renew this node's certificates now. With --ca, rotate the cluster's certificate authorities (CAs) without " +
     "downtime: all nodes first trust the new CA, then switch to it, and finally the old CA is removed. The command " +
     "returns when the old CA is gone, or when only its overlap is left. After a theft, use `agent rotate-credentials` instead.",
 )
   .repeatable(
-    "--authority <name>",
+    "--ca <name>",
     "CA to rotate: ca, kubelet-client-ca, front-proxy-ca, etcd-ca, peer-ca, service-account or all; repeatable",
   )
   .option("--overlap <time>", "how long the old CA stays trusted (default: 25h for CAs that clients use)")
@@ -25,13 +25,13 @@ const syntax = defineCommand(
   .repeatable("--without <node>", "do not wait for this worker, which renews its certificates when it returns")
   .option("--no-wait", "return as soon as the rotation has started")
   .connected()
-  .examples("sudo agent certs rotate", "agent certs rotate --authority ca", "agent certs rotate --finish --without m3");
+  .examples("sudo agent certs rotate", "agent certs rotate --ca ca", "agent certs rotate --finish --without m3");
 
 type Options = OptionsOf<typeof syntax>;
 
 export const certsRotateCommand = syntax.runs(rotateCertificates);
 
-const authoritiesPath = "/kubun/v1/authorities";
+const authoritiesPath = "/kubun/v1/certificate-authorities";
 const listPath = "/kubun/v1/certificates/nodes";
 /** A longer overlap is not awaited. */
 const overlapMsMax = 60_000;
@@ -43,9 +43,9 @@ type Request = <T = CertificateList>(method: string, path: string, body?: unknow
 
 async function rotateCertificates(io: Io, options: Options): Promise<void> {
   const { overlap, finish = false } = options;
-  const names = authoritiesOf(wordsOf(options.authority));
+  const names = authoritiesOf(wordsOf(options.ca));
   const without = wordsOf(options.without);
-  if (names.length === 0 && overlap !== undefined) throw new UsageError("--overlap needs --authority");
+  if (names.length === 0 && overlap !== undefined) throw new UsageError("--overlap needs --ca");
   if (names.length > 0 && finish) throw new UsageError("--finish applies only to a rotation in progress");
   if (names.length === 0 && !finish && without.length === 0) {
     await askAgent({ dataDirectory: findDataDirectory(options), signal: io.signal }, "rotateCertificates");
@@ -117,7 +117,7 @@ function awaitRotations(io: Io, request: Request, names: readonly string[]): Pro
 function authoritiesOf(words: readonly string[]): readonly string[] {
   const unknown = words.find((name) => name !== "all" && !allAuthorities.includes(name));
   if (unknown === undefined) return words.includes("all") ? allAuthorities : [...new Set(words)];
-  throw new UsageError(`--authority takes ${[...allAuthorities, "all"].join(", ")}, not ${JSON.stringify(unknown)}`);
+  throw new UsageError(`--ca takes ${[...allAuthorities, "all"].join(", ")}, not ${JSON.stringify(unknown)}`);
 }
 
 const wordsOf = (lists: readonly string[] = []): readonly string[] =>

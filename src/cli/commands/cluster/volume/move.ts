@@ -39,11 +39,11 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
   const name = volume.metadata.name!;
   const move = await startMove(client, {
     volumeName: name,
-    from: localNodeOf(volume),
-    ...(to && { to }),
+    sourceNodeName: localNodeOf(volume),
+    ...(to && { targetNodeName: to }),
     ...(force && { force }),
   });
-  if (to !== undefined && move.spec.to !== to) {
+  if (to !== undefined && move.spec.targetNodeName !== to) {
     throw new UsageError(
       `the volume is being moved already; wait, or cancel the move with "agent delete volumemove ${name}"`,
     );
@@ -53,7 +53,7 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
   const [ended] = await read();
   if (isDataFormat(output)) io.out(formatData(ended ?? {}, output));
   // A move that was refused before it chose a node has changed nothing, and must not remain as a problem.
-  if (ended?.status?.phase === "Failed" && ended.status.to === undefined) {
+  if (ended?.status?.phase === "Failed" && ended.status.targetNodeName === undefined) {
     await ifFound(client.delete(volumeMoves, { name }, { preconditions: { uid: ended.metadata.uid } }));
   }
   return hasSucceeded ? 0 : 1;

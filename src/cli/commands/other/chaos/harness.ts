@@ -1,4 +1,4 @@
-/** Namespace setup, seed parsing and result formatting shared by `agent chaos run` and `agent chaos parts`. */
+/** Namespace setup, seed parsing and result formatting shared by `agent chaos run` and `agent chaos components`. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

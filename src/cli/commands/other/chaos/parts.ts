@@ -8,7 +8,7 @@ import { type PartFaultsReport, runPartFaults } from "#lab/chaos/index.ts";
 import { buildSelfImage, formatViolations, parseSeed, requireRoot, startInside } from "./harness.ts";
 
 const syntax = defineCommand(
-  "parts",
+  "components",
   "inject faults into a node's components",
   "Start one agent in its own network namespace. Kill, pause and break its components one at a time while clients " +
     "use all of them. Only the clients of the failing component may be affected. Requires root, and cleans up afterwards.",
@@ -18,7 +18,7 @@ const syntax = defineCommand(
   .option("--seed <number>", "seed of the fault schedule (default: random)")
   .outputs("table", "json", "yaml")
   .hiddenOption("--inside")
-  .examples("sudo agent chaos parts --for 1h");
+  .examples("sudo agent chaos components --for 1h");
 
 type Options = OptionsOf<typeof syntax>;
 

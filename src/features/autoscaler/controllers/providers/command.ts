@@ -8,7 +8,7 @@ export function commandProvider(settings: ProviderSettings): Provider {
   function call(verb: string, { pool, machine }: PoolMachine, signal: AbortSignal, env: Record<string, string> = {}) {
     const { name, args = [] } = pool.spec.provider.command!;
     const command = [join(settings.folder, name), verb, machine.name, ...args];
-    return run(command, { signal, env: { KUBUN_POOL: pool.metadata.name!, ...env } });
+    return run(command, { signal, env: { KUBUN_NODE_POOL: pool.metadata.name!, ...env } });
   }
   return {
     create: (poolMachine, token, signal) =>

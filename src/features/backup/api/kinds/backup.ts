@@ -55,7 +55,7 @@ export interface BackupStatus {
   /** Repositories that any attempt may have written to. */
   readonly repositories?: readonly PinnedRepository[];
   /** Error message, set if a repository is not the same one that earlier backups used. */
-  readonly substitution?: string;
+  readonly keyMismatchError?: string;
   readonly volumes?: readonly SavedVolume[];
   /** Storage that pods write to and that was skipped on purpose. Failures are listed in `errors`. */
   readonly skipped?: readonly SkippedSource[];
@@ -71,7 +71,7 @@ export interface BackupStatus {
     readonly sequence?: number;
     readonly time: string;
     readonly error?: string | undefined;
-    readonly substitution?: string | undefined;
+    readonly keyMismatchError?: string | undefined;
     /** Repositories that failed verification. Copies elsewhere are intact. Absent if no repository was checked. */
     readonly failedRepositories?: readonly RepositoryName[] | undefined;
   };
@@ -241,7 +241,7 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     startTime: text,
     completionTime: text,
     repositories: listOf(object({ location: text, name: text, keyDigest: text })),
-    substitution: text,
+    keyMismatchError: text,
     volumes: listOf(
       object({
         name: text,
@@ -268,7 +268,7 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
       sequence: count,
       time: text,
       error: text,
-      substitution: text,
+      keyMismatchError: text,
       failedRepositories: listOf(object({ location: text, name: text })),
     }),
     lostCopies: copies,

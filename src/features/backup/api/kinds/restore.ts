@@ -23,7 +23,7 @@ export interface Restore extends KubeObject {
      * - `Missing` waits for the node and keeps existing files. It picks another node if the Node is deleted.
      * - `NodeLost` gives up if the node becomes ready again, or if a pod may still be running there.
      */
-    readonly when?: "Always" | "Missing" | "NodeLost";
+    readonly policy?: "Always" | "Missing" | "NodeLost";
     /** Creates the objects from namespace `source` that are missing in namespace `name`, and restores their volumes. */
     readonly namespace?: { readonly source: string; readonly name: string };
     readonly images?: boolean;
@@ -86,7 +86,7 @@ export const { reference: restores, definition: restoreDefinition } = defineOwnK
           ["source", "path"],
         ),
         node: described("The node to restore to. Defaults to the volumes' node, or a node where their pods fit."),
-        when: {
+        policy: {
           ...described("Always, Missing (only if the files are missing), or NodeLost (only if the node is down)."),
           enum: ["Always", "Missing", "NodeLost"],
         },

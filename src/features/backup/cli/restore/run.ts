@@ -46,7 +46,7 @@ export const describeBackup = (backup: Backup): string =>
 
 /** Follows the same restore instead of starting another, if an interrupted command has left it running. */
 export async function runRestore(io: Io, client: Client, spec: Restore["spec"]): Promise<Restore> {
-  const isSame = (each: Restore) => equalJson({ when: "Always", ...each.spec }, { when: "Always", ...spec });
+  const isSame = (each: Restore) => equalJson({ policy: "Always", ...each.spec }, { policy: "Always", ...spec });
   const running = (await client.list(restores, {})).items.find((each) => !hasRestoreEnded(each) && isSame(each));
   return followRestore(
     io,

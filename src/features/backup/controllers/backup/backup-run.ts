@@ -246,7 +246,7 @@ export class BackupRun {
           ? all
           : [...all.slice(0, errorsMax), `There are ${all.length - errorsMax} more errors.`],
       repositories: [...this.#touched.values()],
-      ...(this.#substitution && { substitution: this.#substitution }),
+      ...(this.#substitution && { keyMismatchError: this.#substitution }),
       volumes: this.#volumes.toSorted((a, b) => a.claim.localeCompare(b.claim) || a.name.localeCompare(b.name)),
       skipped: this.#skipped.toSorted((a, b) => a.source.localeCompare(b.source)).slice(0, skippedMax),
       sizeBytes: this.#sizeBytes,

@@ -56,7 +56,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
       const result = await runs.run(backup, (signal) =>
         verifyBackup(contextOf(signal), backup).catch((cause: unknown) => {
           signal.throwIfAborted();
-          return { error: errorMessage(cause), substitution: null, failedRepositories: null };
+          return { error: errorMessage(cause), keyMismatchError: null, failedRepositories: null };
         }),
       );
       const time = formatTime(world.clock.now());

@@ -12,7 +12,7 @@ import { copiedRepositories, distinctRepositories, keyOfRepository, snapshotsOf 
 export interface VerificationResult {
   /** All errors, joined. */
   readonly error: string | null;
-  readonly substitution: string | null;
+  readonly keyMismatchError: string | null;
   /** Null if the verification failed before it reached the repositories. */
   readonly failedRepositories: readonly RepositoryName[] | null;
 }
@@ -40,7 +40,7 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
   return {
     failedRepositories,
     error: errors.map(errorMessage).join("; ") || null,
-    substitution: errors.find((error) => error instanceof SubstitutionError)?.message ?? null,
+    keyMismatchError: errors.find((error) => error instanceof SubstitutionError)?.message ?? null,
   };
 }
 

@@ -83,7 +83,7 @@ export function planReplacement(
   const lost = unreplaced ?? (lacksCopies(endedBackups(here), facts.nodes) ? newest : undefined);
   if (lost === undefined) return undefined;
   if (here.some((each) => !hasBackupEnded(each) && !each.spec.discard)) return undefined;
-  if (newest.status!.substitution !== undefined || !facts.restores.every(hasRestoreEnded)) return undefined;
+  if (newest.status!.keyMismatchError !== undefined || !facts.restores.every(hasRestoreEnded)) return undefined;
   if (location === otherNodes && facts.nodes.filter(isNodeReady).length < 2) return undefined;
   const hasClusterRepository = endedBackups(here).some((backup) =>
     snapshotsOf(backup).some((copy) => copy.name === clusterRepository && !isCopyLost(backup, copy)),

@@ -81,7 +81,7 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
 
         const name = `failover-${names[0]!.slice(0, 200)}-${Math.floor(lostAtMs / 1000)}`;
         const restored = names.map((each) => ({ source: each, volumeName: each }));
-        const spec = { backupName: backup.metadata.name!, volumes: restored, when: "NodeLost" } as const;
+        const spec = { backupName: backup.metadata.name!, volumes: restored, policy: "NodeLost" } as const;
         if (!allRestores.get(name) && (await createIfAbsent(client, restores, { metadata: { name }, spec }))) {
           const message = `The node ${nodeName} is lost. Restoring the claim from the backup ${spec.backupName} on another node`;
           recorder.event(claim, { type: "Warning", reason: "Failover", message });

@@ -69,7 +69,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
       const { sinceMs = nowMs } = failures.get(metadata.name!) ?? {};
       const pauseMs = Math.min(retryMs.max, Math.max(retryMs.first, (nowMs - sinceMs) / 4));
       failures.set(metadata.name!, { sinceMs, retryAtMs: nowMs + pauseMs });
-      const isAwaited = (spec.when ?? "Always") === "Always";
+      const isAwaited = (spec.policy ?? "Always") === "Always";
       const givesUp = error instanceof PermanentRestoreError || (isAwaited && nowMs - sinceMs >= failingMsMax);
       return { phase: "Pending", ...status, error: errorMessage(error), ...(givesUp && { phase: "Failed" }) };
     }

@@ -57,7 +57,7 @@ export class HostPathRestore {
     this.#backup = backup;
     this.#saved = saved;
     this.#path = path;
-    this.#isNamed = (restore.spec.when ?? "Always") === "Always";
+    this.#isNamed = (restore.spec.policy ?? "Always") === "Always";
   }
 
   async plan(): Promise<RestoreStatus> {

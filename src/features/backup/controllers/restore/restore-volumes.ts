@@ -66,7 +66,7 @@ export class VolumeRestore {
     if (unneeded !== undefined) return { phase: "Succeeded", message: unneeded };
     const own = localNodeOf(destinations[0]!.volume);
     const ownNode = own === "" ? undefined : await ifFound(this.#context.client.get(nodes, { name: own }));
-    if (spec.when === "Missing" && ownNode !== undefined) {
+    if (spec.policy === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
       // The kubelet keeps an existing directory, whose files are newer than the backup.
       return { phase: "Restoring", node: own, directories: destinations.map(({ volume }) => localFolderOf(volume)) };
@@ -88,7 +88,7 @@ export class VolumeRestore {
       ({ volume, exists }, index) => exists && localFolderOf(volume) === directories[index],
     );
     if (!isNodeReady(await ifFound(client.get(nodes, { name: nodeName })))) {
-      if (this.#restore.spec.when === "Missing" || !hasSwitched)
+      if (this.#restore.spec.policy === "Missing" || !hasSwitched)
         return { phase: "Pending", message: `the node ${nodeName} is not ready` };
     }
     await this.#fill(planned, nodeName, directories);
@@ -106,12 +106,12 @@ export class VolumeRestore {
   }
 
   async #choose(chooseNode: ChooseNodeForVolumes, destinations: readonly Destination[], from: string): Promise<string> {
-    const { node, when } = this.#restore.spec;
+    const { node, policy } = this.#restore.spec;
     // Host paths from a deleted node are restored on the leader, so volumes of the same pods must go there too.
     const followsHostPath = this.#backup.status!.volumes!.some(
       ({ hostPath, group }) => hostPath?.movable && group === destinations[0]!.saved.group,
     );
-    const to = node ?? (when === "Missing" && followsHostPath ? this.#context.engine.nodeName : undefined);
+    const to = node ?? (policy === "Missing" && followsHostPath ? this.#context.engine.nodeName : undefined);
     const present = destinations.filter(({ exists }) => exists);
     // The scheduler rejects any pod with an unbound claim, so evaluate such pods without their claims.
     const users = (await this.#podsOf(destinations)).map((pod) =>
@@ -120,8 +120,8 @@ export class VolumeRestore {
     const choice = await chooseNode({
       volumeNames: present.map(({ volume }) => volume.metadata.name!),
       pods: users,
-      from,
-      to,
+      sourceNodeName: from,
+      targetNodeName: to,
     });
     if ("nodeName" in choice) return choice.nodeName;
     throw new Error(`${to === undefined ? "no node can" : `the node ${to} cannot`} take the volume: ${choice.reason}`);
@@ -181,7 +181,7 @@ export class VolumeRestore {
 
   /** Returns why a failover is no longer needed, if so. Throws while a pod may still be writing to the old files. */
   async #whyUnneeded(destinations: readonly Destination[]): Promise<string | undefined> {
-    if (this.#restore.spec.when !== "NodeLost") return undefined;
+    if (this.#restore.spec.policy !== "NodeLost") return undefined;
     const name = localNodeOf(destinations[0]!.volume);
     if (isNodeReady(await ifFound(this.#context.client.get(nodes, { name }))))
       return `nothing was restored, because the node ${name} is ready`;
