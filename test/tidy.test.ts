@@ -1,5 +1,6 @@
 /** Rules for the sources that a program can check: layers, use of clock and system, plain code, comments, links. */
 import { describe, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
 import { Glob } from "bun";
 import { exists } from "node:fs/promises";
 import { posix } from "node:path";
@@ -228,17 +229,14 @@ const layers: Record<string, readonly string[]> = {
   playground: ["cli", "dashboard", "lab/library", "control/scheduler", "api/client", "api", "lib/rpc", "lib/base"],
 };
 
-/** The features, and the features that each may import. A row may only name rows above it. */
-const features: Record<string, readonly string[]> = {
-  backup: [],
-  ingress: [],
-  registry: [],
+const features = readdirSync("src/features").filter((name) => name !== "README.md");
+
+/** The features that import other features. A row may not name itself, or a row below it. */
+const featureImports: Record<string, readonly string[]> = {
   volumes: ["backup"],
   autoscaler: ["backup"],
   compose: ["backup", "registry"],
   health: ["backup", "volumes", "ingress"],
-  alerts: [],
-  users: [],
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress"],
   local: ["compose", "registry"],
@@ -521,8 +519,8 @@ describe("repository conventions", () => {
   });
 
   test("features import each other without cycles, and only code that can run in the same environment", () => {
-    const names = Object.keys(features);
-    const upwards = names.filter((name, row) => features[name]!.some((each) => !names.slice(0, row).includes(each)));
+    const names = Object.keys(featureImports);
+    const upwards = names.filter((name, row) => featureImports[name]!.some((each) => names.includes(each, row)));
     expect(upwards).toEqual([]);
     const files = production.filter(({ path }) => featureOf(path) !== undefined);
     expect(files.filter(({ path }) => hostOf(path) === undefined).map(({ path }) => path)).toEqual([]);
@@ -530,7 +528,7 @@ describe("repository conventions", () => {
       const from = featureOf(path)!;
       const to = featureOf(target);
       if (to === undefined) return false;
-      const isKnown = to.name === from.name || features[from.name]!.includes(to.name);
+      const isKnown = to.name === from.name || featureImports[from.name]?.includes(to.name);
       return !isKnown || (to.place !== from.place && !places[from.place]!.imports.includes(to.place));
     });
     expect(wrong).toEqual([]);
@@ -730,7 +728,7 @@ describe("repository conventions", () => {
 
   test("every directory of src has a README", async () => {
     const missing: string[] = [];
-    for (const folder of [...Object.keys(layers), ...Object.keys(features).map((name) => `features/${name}`)]) {
+    for (const folder of [...Object.keys(layers), ...features.map((name) => `features/${name}`)]) {
       if (!(await Bun.file(`src/${folder}/README.md`).exists())) missing.push(folder);
     }
     expect(missing).toEqual([]);
@@ -796,7 +794,7 @@ function circlesIn(imports: ReadonlyMap<string, readonly string[]>): readonly (r
  */
 function folderOf(path: string): string {
   const parts = path.split("/").slice(1, -1);
-  if (isOfFeatures(path)) return parts[1]! in features ? `features/${parts[1]}` : "";
+  if (isOfFeatures(path)) return features.includes(parts[1]!) ? `features/${parts[1]}` : "";
   const candidates = [parts.slice(0, 2).join("/"), parts[0] ?? ""];
   return candidates.find((folder) => folder in layers) ?? "";
 }
